@@ -27,7 +27,6 @@ mod consent;
 mod deciding_vote;
 mod event;
 mod feasibility;
-#[cfg(feature = "__internal")]
 mod fence_turns;
 mod floors;
 mod fork;

@@ -270,6 +270,6 @@ pub enum Reason {
     /// The replica on this node may lack acknowledged writes.
     Stale,
     /// The fencing of this peer has failed, so another node may try.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Unfenced(NodeId),
 }

@@ -110,18 +110,18 @@ pub enum Alert {
     /// A living member does not vote, because it has lost its disk or was declared gone.
     NoVote(NodeId),
     /// Frames of two machines arrive in the name of a member.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Doubled(NodeId),
     /// A service runs here in maintenance, and another node holds its group.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     RunsTwice(GroupId, usize),
     /// The monitor of a service says that it is degraded.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     ServiceDegraded(GroupId, usize),
     /// Something is wrong with this program of a service that runs on every node.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Everywhere(crate::config::Fingerprint, crate::everywhere::Trouble),
     /// A group waits for the other node of a fenced pair, which this start has not heard.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Unmet(GroupId, NodeId),
 }

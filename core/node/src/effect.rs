@@ -73,7 +73,7 @@ pub enum Effect {
     /// Remove them at the end of its stop. Answer: `Released`.
     Release(GroupId),
     /// End the connections that clients still have with the virtual IPs of a released group.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     EndConnections(GroupId),
     /// Tell the supervisor what it has to stop of a group if this process dies.
     Supervise(GroupId, Supervision),
@@ -86,7 +86,7 @@ pub enum Effect {
     /// Ask a job to end.
     Cancel(JobId),
     /// Begin or cancel a test of the rehearsal.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Test(crate::rehearsal::schedule::Order),
     /// Write something to the disk. Answer, later: `Saved`.
     Save(Save),
@@ -138,7 +138,7 @@ pub enum Exit {
     /// A promoted replica cannot even be killed. Only a silent server is fenced.
     Unkillable,
     /// No job is run any more, and another node or a new daemon would serve better.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     ExecutorGone,
 }
 
@@ -151,7 +151,7 @@ pub enum Note {
     /// How one of its replicas is.
     Replica(Box<Report>),
     /// A page of the sender's conditions.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Evidence(Vec<u8>),
     /// All servers are to do something with a file.
     Offer {
@@ -261,10 +261,10 @@ pub enum Job {
     /// Switch a server on again by this one of its devices.
     PowerOn(NodeId, u8),
     /// Have the primary of a group, on whichever node, write its buffers to its disk.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Checkpoint(GroupId),
     /// A command of a service that runs on every node.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Everywhere(crate::everywhere::Command),
 }
 
@@ -285,7 +285,7 @@ pub enum Save {
     /// The [stamps](crate::Node::stamps) of the replicas.
     Stamps,
     /// Whether the node is on standby for all groups, and for which single ones.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Standby(bool, lifesign_core::group::GroupSet),
 }
 

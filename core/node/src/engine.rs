@@ -56,13 +56,13 @@ pub enum Call {
     /// [`Engine::handle_floor`].
     Floor(FloorInput),
     /// [`Engine::handle_fence_failed`].
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     FenceFailed(GroupId, lifesign_core::time::Duration),
     /// [`Engine::handle_storage_fences`].
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     StorageFences(bool),
     /// [`Engine::raise_tokens`].
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     RaiseTokens(Token),
 }
 
@@ -161,11 +161,8 @@ impl Driven for Unrecorded {
             Call::Floor(input) => engine.handle_floor(input, now),
             Call::Wish(wish) => engine.handle_wish(wish, now),
             Call::Recover(digest) => engine.handle_recovery(digest, now),
-            #[cfg(feature = "__internal")]
             Call::FenceFailed(group, took) => engine.handle_fence_failed(group, took, now),
-            #[cfg(feature = "__internal")]
             Call::StorageFences(are_used) => engine.handle_storage_fences(are_used),
-            #[cfg(feature = "__internal")]
             Call::RaiseTokens(least) => engine.raise_tokens(least, now),
         }
     }

@@ -9,7 +9,6 @@
 
 pub(crate) mod attempt;
 mod pair;
-#[cfg(feature = "__internal")]
 mod turns;
 
 use alloc::string::String;
@@ -582,7 +581,6 @@ impl Fencing {
             let groups = claimed.union(target.withdrawn);
             let is_asked_for =
                 !groups.is_empty() || target.request.is_some() || self.pair.rival().is_some();
-            #[cfg(feature = "__internal")]
             if self.pair.is_unmet(target.start()) {
                 all.extend(target.claims.iter().map(|it| (Alert::Unmet(it.0, server), "")));
             }

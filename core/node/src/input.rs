@@ -41,7 +41,7 @@ pub enum Input {
     /// No job will be run any more.
     ExecutorGone,
     /// Nothing would stop the services if the daemon ended now.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     SupervisorGone,
 
     /// What the kernel has made of a lease.
@@ -59,7 +59,7 @@ pub enum Input {
     /// Whether this machine has the interfaces and routes that a group needs.
     Equipped(GroupId, bool),
     /// All that it lacks of those is the carrier of some of the interfaces.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     PartlyEquipped(GroupId),
     /// A route of a group has failed, as the text says. That counts like the failure of a service.
     RouteFailed(GroupId, String),
@@ -125,7 +125,7 @@ pub enum Outcome {
     /// What a fence agent has answered.
     Fence(AgentAnswer),
     /// What `caught_up` has found, if it tells positions.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Positions {
         /// Whether it has succeeded.
         has_all: bool,
@@ -135,20 +135,19 @@ pub enum Outcome {
         replayed: u64,
     },
     /// A monitor has found its service running, but not as well as it should.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Degraded,
     /// A monitor has found an error that a restart on this node would not mend.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     HardError,
     /// A start was ended by somebody else's signal, so it has not said what became of its work.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Killed,
 }
 
 impl Outcome {
     pub(crate) const fn is_good(self) -> bool {
         match self {
-            #[cfg(feature = "__internal")]
             Self::Degraded => true,
             _ => matches!(self, Self::Good),
         }
@@ -157,18 +156,13 @@ impl Outcome {
     /// Returns whether the command has not come to its own end.
     pub(crate) const fn is_interrupted(self) -> bool {
         match self {
-            #[cfg(feature = "__internal")]
             Self::Killed => true,
             _ => matches!(self, Self::Cancelled),
         }
     }
 
     pub(crate) const fn is_hard(self) -> bool {
-        match self {
-            #[cfg(feature = "__internal")]
-            Self::HardError => true,
-            _ => false,
-        }
+        matches!(self, Self::HardError)
     }
 }
 

@@ -48,7 +48,7 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(
     not(feature = "__internal"),
-    allow(unused, unreachable_pub, reason = "only that feature lets a host begin the rehearsal")
+    allow(unused, unreachable_pub, unnameable_types, reason = "what uses these is hidden")
 )]
 
 extern crate alloc;
@@ -66,6 +66,8 @@ pub mod election;
 pub mod engine;
 #[cfg(feature = "__internal")]
 pub mod everywhere;
+#[cfg(not(feature = "__internal"))]
+mod everywhere;
 pub mod failures;
 pub mod fencing;
 mod fingerprint;

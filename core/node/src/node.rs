@@ -6,11 +6,9 @@ mod advising;
 mod agreement;
 mod alerts;
 mod applying;
-#[cfg(feature = "__internal")]
 pub(crate) mod checkpoint;
 mod conditions;
 mod connections;
-#[cfg(feature = "__internal")]
 mod everywhere;
 mod executor_loss;
 mod failed_stop;
@@ -279,7 +277,6 @@ impl<E: Driven> Node<E> {
             Input::Saved(save, result) => self.handle_saved(save, result),
             Input::QuorumDisk(answer) => self.handle_disk_answer(answer.as_deref()),
             Input::ExecutorGone => _ = self.losses.executor.get_or_insert(self.now),
-            #[cfg(feature = "__internal")]
             Input::SupervisorGone => self.losses.supervisor = true,
             Input::Leased(lease, result) => self.handle_leased(lease, result),
             Input::Released(id, is_gone) => self.handle_released(id, is_gone),
@@ -292,7 +289,6 @@ impl<E: Driven> Node<E> {
             Input::Displaced(id) => self.restore(id),
             Input::Equipped(id, true) => self.handle_equipped(id, Equipment::Whole),
             Input::Equipped(id, false) => self.handle_equipped(id, Equipment::Lacking),
-            #[cfg(feature = "__internal")]
             Input::PartlyEquipped(id) => self.handle_equipped(id, Equipment::Partial),
             Input::RouteFailed(id, said) => self.handle_route_failed(id, &said),
             Input::Ailing(is_ailing) => self.is_ailing = is_ailing,
@@ -302,10 +298,7 @@ impl<E: Driven> Node<E> {
                 self.interfaces.observe(at, is_answered, &self.engine, self.now);
             }
             Input::Watchdog(device) => self.handle_watchdog(device),
-            #[cfg(feature = "__internal")]
             Input::Leave => self.leave_after_checkpoints(),
-            #[cfg(not(feature = "__internal"))]
-            Input::Leave => self.leave(),
             Input::Reload => {
                 self.rehearse_anew();
                 self.begin_reload();
@@ -416,7 +409,6 @@ impl<E: Driven> Node<E> {
         self.fencing.configure(&self.config, &config);
         self.configure_quorum_disk(&config);
         self.config = config;
-        #[cfg(feature = "__internal")]
         self.tell_storage_fences();
         self.ids().for_each(|id| self.assess(id));
         self.allow_unsaved_tokens();
@@ -440,7 +432,6 @@ impl<E: Driven> Node<E> {
                 self.standings.handle_heard(from, digest, groups, &self.engine, self.now);
             }
             Note::Replica(report) => self.handle_report(from, *report),
-            #[cfg(feature = "__internal")]
             Note::Evidence(page) => self.handle_page(from, true, &page),
             Note::Offer { file, step } => self.handle_offer(from, file, step),
             Note::Answer { file, step, refusal } => self.handle_answer(from, (file, step), refusal),
@@ -451,9 +442,7 @@ impl<E: Driven> Node<E> {
         let Some(job) = self.out.end(id) else { return };
         match job {
             Job::Service(command, _) => self.handle_service_ended(command, outcome, said),
-            #[cfg(feature = "__internal")]
             Job::Checkpoint(group) => self.handle_checkpointed(group),
-            #[cfg(feature = "__internal")]
             Job::Everywhere(command) => self.handle_everywhere_ended(command, (outcome, said)),
             Job::Sweep(command) => self.handle_swept(command.group, outcome),
             Job::Check(group, ..) => {

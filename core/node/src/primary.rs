@@ -388,7 +388,6 @@ impl Primary {
         let follower = self.followers.iter_mut().find(|it| it.ticket == Some(ticket));
         let Some(it) = follower else { return };
         let has_all = match outcome {
-            #[cfg(feature = "__internal")]
             Outcome::Positions { has_all, written, replayed } => {
                 it.replay = Some(it.backlog.measure(written, replayed, began));
                 has_all

@@ -205,7 +205,6 @@ impl Replica {
         if self.due.is_none() {
             return Some((Task::Monitor, None));
         }
-        #[cfg(feature = "__internal")]
         if self.reinit.take().is_some_and(|it| Some(it) == situation.promoted.map(|it| it.0)) {
             self.lag = None;
             return Some((Task::Discard, None));

@@ -49,7 +49,6 @@ impl Transition {
 pub(crate) enum Fault {
     Failed(Action),
     Unanswered,
-    #[cfg(feature = "__internal")]
     Degraded,
 }
 
@@ -260,7 +259,6 @@ impl Service {
         }
         if is_good {
             self.handle_good(action, said.brief.clone());
-            #[cfg(feature = "__internal")]
             if outcome == Outcome::Degraded {
                 self.set_fault(Fault::Degraded, said.whole());
             }

@@ -90,7 +90,7 @@ pub enum Unready {
     /// Its checks have recovered less than `hold_off` ago.
     HoldOff,
     /// It holds this group, which the other one avoids.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Avoids(GroupId),
 }
 

@@ -27,14 +27,9 @@ pub enum Bar {
     /// The replica of this server is of another database.
     Unrelated(NodeId),
     /// Its service has a new name, and the former stamps do not show which replica has all writes.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Renamed,
 }
-
-#[cfg(feature = "__internal")]
-const RENAMED: Bar = Bar::Renamed;
-#[cfg(not(feature = "__internal"))]
-const RENAMED: Bar = Bar::Stale(NodeSet::EMPTY);
 
 /// What a report leaves out, since it may be about a former name of the service.
 #[derive(Clone, Copy, Debug)]
@@ -95,11 +90,11 @@ pub(crate) fn right(
             return Err(Bar::Unrelated(server));
         } else if other.compare_timelines(own).then(by_score).is_gt() {
             let is_settled = !is_renamed || is_eligible(other);
-            return Err(if is_settled { Bar::Behind(server) } else { RENAMED });
+            return Err(if is_settled { Bar::Behind(server) } else { Bar::Renamed });
         }
     }
     if is_renamed && peers.iter().any(|peer| is_unknown(peer, config, past)) {
-        return Err(RENAMED);
+        return Err(Bar::Renamed);
     }
     Ok(if is_founded { Right::Stamp(mark) } else { Right::Founding(mark) })
 }

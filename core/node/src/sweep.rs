@@ -219,7 +219,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(feature = "__internal")]
     fn a_doubt_counts_against_a_service_that_has_run() {
         let doubt = Finding::Doubtful;
         assert_eq!(fate(Occasion::Suspicion, PLAIN, &[doubt]), None);

@@ -108,7 +108,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     fn consider_claim(&mut self, group: GroupId) {
-        #[cfg(feature = "__internal")]
         self.end_fence_pause(group);
         let clear = self.own_obstacle(group).or_else(|| self.foreign_obstacle(group)).is_none();
         let now = self.now;

@@ -35,7 +35,7 @@ pub enum ChangeObstacle {
     /// They would stop this group, which is in maintenance.
     Maintenance(GroupId),
     /// They would move this group, and its next holder would fence a node that they add.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     FencesNewNode(GroupId),
 }
 
@@ -108,12 +108,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let stays_down = stays_down.filter(|_| self.member.founding.is_on);
         let maintenance = stays_down.map(|(id, _)| ChangeObstacle::Maintenance(id));
         let obstacle = silent.map(ChangeObstacle::Unfenced).or(maintenance);
-        #[cfg(feature = "__internal")]
-        let obstacle = obstacle.or_else(|| {
+        obstacle.or_else(|| {
             let new = quorum.nodes().difference(self.config.quorum.nodes());
             self.fence_of_new_nodes(next, new.difference(peers.alive().union(expected)))
-        });
-        obstacle
+        })
     }
 
     /// Returns the node that holds `group`, which may be this one.
@@ -124,7 +122,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Returns an obstacle if `next` adds the `silent` nodes and moves a group with the guard
     /// `fence`. The next holder would fence them, and so reboot a node that is being renamed.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     #[must_use]
     pub fn fence_of_new_nodes(
         &self,

@@ -15,12 +15,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 {
     /// Returns whether a node is silent, and this `start` of it must be fenced before `group` can
     /// start here.
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     #[must_use]
     pub fn needs_fence(&self, group: GroupId, start: (NodeId, Option<BootId>)) -> bool {
         self.member.peers.session(start.0).is_none() && self.unfenced(group).any(|it| it == start)
     }
 
     /// Returns whether a failback of `group` waits while a node is missing.
+    #[cfg(feature = "__internal")]
     #[must_use]
     pub fn failback_needs_all_nodes(&self, group: GroupId) -> bool {
         self.moves_with_fence(group)
@@ -28,6 +30,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Returns the living peers that may claim `group`. A follower has none: it stays with its
     /// leader.
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     #[must_use]
     pub fn other_candidates(&self, group: GroupId) -> NodeSet {
         let settings = self.settings(group).filter(|settings| settings.with.is_none());
@@ -37,6 +40,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Withdraws a claim that waits for a fence, and pauses until each candidate has had a turn.
     /// The agents `took` so long to fail here, and the other candidates get as long for theirs.
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     pub fn handle_fence_failed(&mut self, group: GroupId, took: Duration, now: Instant) {
         self.check_authority(now);
         if let Some(Obstacle::Unfenced(node)) = self.obstacle(group) {

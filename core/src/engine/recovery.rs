@@ -23,7 +23,7 @@ pub enum RecoveryRefusal {
     Needless,
     /// This node lacks the active configuration, and a witness supports another node. The own file
     /// may not list that holder, so nobody could have declared it gone.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     UnknownHolder,
 }
 

@@ -7,6 +7,7 @@ use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::time::Instant;
 use lifesign_host::config::Link;
 use lifesign_host::process::executor::Executor;
+use lifesign_host::process::started_services::Change;
 use lifesign_host::process::supervisor;
 use lifesign_host::process::supervisor::farewell::{self, Way};
 use lifesign_host::process::watchdog::feeder::Feeding;
@@ -34,16 +35,17 @@ impl Supervisor {
         group: GroupId,
         services: impl ExactSizeIterator<Item = &'s Service>,
     ) {
-        self.0.set_count(group, services.len());
+        self.0.change(Change::Count { group: group.number(), count: services.len() });
         services.enumerate().for_each(|(at, service)| self.set_service(group, at, service));
     }
 
     pub fn set_name(&mut self, group: GroupId, settings: &Group) {
-        self.0.set_terms(group, Terms::of(&settings.inner()));
+        self.0.change(Change::Terms { group: group.number(), terms: Terms::of(&settings.inner()) });
     }
 
     pub fn set_service(&mut self, group: GroupId, at: usize, service: &Service) {
-        self.0.set_service(group, at, &service.inner());
+        let service = Box::new(service.inner());
+        self.0.change(Change::Service { group: group.number(), at, service });
     }
 
     pub fn set_way(&mut self, link: LinkId, way: Way) {

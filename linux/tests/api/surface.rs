@@ -48,7 +48,10 @@ fn list(attribute: &Attribute, name: &str) -> String {
 fn is_built(attributes: &[Attribute], module: &[String]) -> bool {
     let is_core = ["lifesign_core", "lifesign_node"].contains(&&*module[0]);
     let is_left_out = |it: String| it.contains("test") || is_core && it.contains("__internal");
-    !attributes.iter().any(|attribute| is_left_out(list(attribute, "cfg")))
+    let is_hidden = |text: String| text.contains("hidden") && is_left_out(text);
+    !attributes.iter().any(|attribute| {
+        is_left_out(list(attribute, "cfg")) || is_hidden(list(attribute, "cfg_attr"))
+    })
 }
 
 const fn is_public(visibility: &Visibility) -> bool {

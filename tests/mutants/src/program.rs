@@ -29,10 +29,9 @@ pub(crate) const PROGRAMS: &[Program] = &[
     program("tools/lib/", "-p lifesign-tools --lib", &["linux/"]),
     program("net/lib/", "-p lifesign-net --lib", &["linux/crates/net/", "linux/crates/os/"]),
     program("os/lib/", "-p lifesign-os --lib", &["linux/crates/os/"]),
-    program("simulation/all/", "-p lifesign-tests --test all", &["core/", "firmware/"]),
     program(
-        "cluster/all/",
-        "-p lifesign-cluster-tests --test all",
+        "simulation/all/",
+        "-p lifesign-tests --test all",
         &["core/", "firmware/", "linux/crates/host/"],
     ),
     // A search among these would take hours. They judge the mutants that name them.
@@ -45,7 +44,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
 pub(crate) const ALL_TARGETS: [&str; 2] = [
     "--lib --test all -p lifesign-core -p lifesign-node -p lifesign-agents -p lifesign-control \
      -p lifesign-daemon -p lifesign-host -p lifesign-tools -p lifesign-net -p lifesign-tests \
-     -p lifesign-os -p lifesign-cluster-tests -p lifesign-system-tests -p lifesign --test executor \
+     -p lifesign-os -p lifesign-system-tests -p lifesign --test executor \
      --test dongle",
     "--manifest-path firmware/Cargo.toml --lib --test stories",
 ];

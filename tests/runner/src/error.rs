@@ -16,6 +16,8 @@ pub enum Error {
     Listing(PathBuf),
     /// A prefix in the suite that no test has.
     Unmatched(String),
+    /// A test that is not found in the sources.
+    Unfound(String),
     /// Filters that no test matches.
     NoTests,
 }
@@ -38,6 +40,12 @@ impl fmt::Display for Error {
             Self::Listing(path) => write!(f, "{} does not answer --list", path.display()),
             Self::Unmatched(prefix) => {
                 write!(f, "no test begins with '{prefix}'; correct it in tests/suite.toml")
+            }
+            Self::Unfound(test) => {
+                write!(
+                    f,
+                    "`tests/run only` would not find {test}; write it as a plain `#[test] fn`"
+                )
             }
             Self::NoTests => f.write_str("no test is selected"),
         }

@@ -8,6 +8,7 @@ pub mod files;
 pub mod job;
 pub mod listing;
 pub mod needs;
+pub mod sources;
 pub mod suite;
 
 /// What a test prints before the reason why this machine cannot run it.

@@ -17,6 +17,8 @@ pub struct Test {
     pub(crate) program: PathBuf,
     /// The folder of its package.
     pub(crate) folder: PathBuf,
+    /// The first source file of its program.
+    pub(crate) source: PathBuf,
 }
 
 /// Returns the tests by their paths, without the ignored ones, which are measurements.
@@ -37,6 +39,7 @@ pub fn tests(messages: &str) -> Result<Vec<Test>, Error> {
             name,
             program: program.to_owned(),
             folder: folder.to_owned(),
+            source: message["target"]["src_path"].as_str().unwrap_or_default().into(),
         }));
     }
     tests.sort_by(|one, other| one.path.cmp(&other.path));

@@ -25,8 +25,8 @@ use std::time::Instant;
 
 use lifesign_test_runner::error::Error;
 use lifesign_test_runner::job::{Job, Verdict};
-use lifesign_test_runner::listing;
 use lifesign_test_runner::suite::{Level, Suite};
+use lifesign_test_runner::{listing, sources};
 use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
 
 /// How many tests that mostly wait share a processor.
@@ -63,9 +63,11 @@ fn run(arguments: &[String]) -> Result<usize, Error> {
     let folder = Path::new(folder);
     let build = folder.join("build.json");
     let tests = listing::tests(&fs::read_to_string(&build).map_err(Error::at(&build))?)?;
-    if level != Level::Quick {
+    // Otherwise only some targets are built.
+    if level != Level::Quick && parts.is_empty() {
         suite.check(&tests)?;
     }
+    sources::check(&tests)?;
     let mut jobs: Vec<_> = tests.iter().flat_map(|test| suite.jobs(test, level)).collect();
     jobs.retain(|job| parts.is_empty() || parts.iter().any(|part| job.to_string().contains(part)));
     if jobs.is_empty() {

@@ -16,7 +16,14 @@ struct Outcome {
     runs: Vec<String>,
 }
 
+const TESTS: [&str; 6] = ["good", "kernel", "lacking", "late", "once", "silent"];
+
 fn run(suite: &str, arguments: &[&str]) -> Outcome {
+    run_with_sources(&TESTS, suite, arguments)
+}
+
+/// The sources of the test program have the tests that are `written`.
+fn run_with_sources(written: &[&str], suite: &str, arguments: &[&str]) -> Outcome {
     let own = format!("{}-{:?}", std::process::id(), std::thread::current().id());
     let top = Path::new(env!("CARGO_TARGET_TMPDIR")).join(own);
     let folder = top.join("fake");
@@ -25,8 +32,11 @@ fn run(suite: &str, arguments: &[&str]) -> Outcome {
         "executable": concat!(env!("CARGO_MANIFEST_DIR"), "/tests/harness.sh"),
         "manifest_path": folder.join("Cargo.toml"),
         "profile": { "test": true },
-        "target": { "kind": ["lib"] },
+        "target": { "kind": ["lib"], "src_path": folder.join("lib.rs") },
     });
+    let source: String =
+        written.iter().map(|test| format!("#[test]\nfn {test}() {{}}\n")).collect();
+    fs::write(folder.join("lib.rs"), source).unwrap();
     fs::write(folder.join("build.json"), build.to_string()).unwrap();
     fs::write(folder.join("suite"), suite).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_run-tests"));
@@ -83,6 +93,13 @@ fn a_name_that_no_test_has_is_refused() {
     assert_eq!((outcome.status, outcome.runs.len()), (Some(2), 0));
     assert!(outcome.error.contains("'fake/lib/renamed'"), "{}", outcome.error);
     assert_eq!(run("", &["default", "renamed"]).status, Some(2));
+}
+
+#[test]
+fn a_test_that_is_not_found_in_the_sources_is_refused() {
+    let outcome = run_with_sources(&TESTS[1..], "", &["default"]);
+    assert_eq!((outcome.status, outcome.runs.len()), (Some(2), 0));
+    assert!(outcome.error.contains("fake/lib/good"), "{}", outcome.error);
 }
 
 #[test]

@@ -3,17 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_gettime};
 
 use crate::coverage::Coverage;
 use crate::oracle::Assumption;
+use crate::pairs::Pairs;
 use crate::plan::{Plan, Profile, Report, Verdict};
 
 /// One seed in this many is run twice, and the two runs must not differ.
 const TWICE: u64 = 20;
+
+/// A pair that none of so many later seeds plays is missing.
+const MOST_LATER_SEEDS: u64 = 200_000;
 
 /// Which seeds to run.
 #[derive(Clone, Debug)]
@@ -26,6 +29,8 @@ pub struct Campaign {
     pub jobs: usize,
     /// The only profile, if not any.
     pub profile: Option<Profile>,
+    /// Whether later seeds follow, chosen for the pairs that they add, until all pairs are played.
+    pub completes_pairs: bool,
 }
 
 /// What many seeds came to.
@@ -53,6 +58,8 @@ pub struct Tally {
     pub slowest_convergence: u64,
     /// Which faults met which states.
     pub coverage: Coverage,
+    /// Which features met each other, and which faults.
+    pub pairs: Pairs,
     /// How much of the processors' time it took.
     pub spent: Duration,
 }
@@ -85,6 +92,7 @@ impl Tally {
         }
         self.slowest_convergence = self.slowest_convergence.max(report.convergence);
         self.coverage.add(&report.coverage);
+        self.pairs.add(Pairs::played(plan, report));
     }
 
     /// Returns how much of `whole` is done per hour of a processor.
@@ -107,25 +115,46 @@ impl Campaign {
     /// # Errors
     /// Returns what went wrong first, besides what was done until then.
     pub fn run(&self, progress: impl Fn(&Tally) + Sync) -> (Tally, Option<Failure>) {
-        let next = AtomicU64::new(self.seeds.start);
-        let stop = AtomicBool::new(false);
-        let total = Mutex::new((Tally::default(), None, Instant::now()));
-        let begun = spent();
+        let mut tally = Tally::default();
+        let mut failure = self.play(self.seeds.clone(), &mut tally, &progress);
+        let mut later = self.seeds.end..self.seeds.end.saturating_add(MOST_LATER_SEEDS);
+        // An edit may come to nothing, so that another round is needed.
+        while self.completes_pairs && failure.is_none() && !tally.pairs.are_complete() {
+            let chosen = tally.pairs.choose(&mut later);
+            if chosen.is_empty() {
+                break;
+            }
+            failure = self.play(chosen.into_iter(), &mut tally, &progress);
+        }
+        (tally, failure)
+    }
+
+    fn play(
+        &self,
+        seeds: impl Iterator<Item = u64> + Send,
+        tally: &mut Tally,
+        progress: &(impl Fn(&Tally) + Sync),
+    ) -> Option<Failure> {
+        let (seeds, begun) = (Mutex::new(seeds), spent().saturating_sub(tally.spent));
+        let total = Mutex::new((tally, None, Instant::now()));
+        let next = || {
+            let is_late = self.until.is_some_and(|until| Instant::now() >= until);
+            (!is_late && total.lock().ok()?.1.is_none()).then(|| seeds.lock().ok()?.next())?
+        };
         let work = || {
-            while let Some(seed) = self.next(&next, &stop) {
+            while let Some(seed) = next() {
                 let (plan, report) = Plan::draw(seed, self.profile);
                 let wrong = report.fatal().cloned().or_else(|| differs(&plan, &report, seed));
                 let Ok(mut total) = total.lock() else { return };
                 let (tally, failure, told) = &mut *total;
                 tally.add(&plan, &report);
                 tally.twice += u64::from(seed.is_multiple_of(TWICE));
+                tally.spent = spent().saturating_sub(begun);
                 if let Some(verdict) = wrong {
-                    stop.store(true, Ordering::Relaxed);
                     failure.get_or_insert(Failure { plan, verdict });
                 }
                 if told.elapsed() > Duration::from_secs(10) {
                     *told = Instant::now();
-                    tally.spent = spent().saturating_sub(begun);
                     progress(tally);
                 }
             }
@@ -135,19 +164,7 @@ impl Campaign {
                 scope.spawn(work);
             }
         });
-        let (mut tally, failure, _) =
-            total.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
-        tally.spent = spent().saturating_sub(begun);
-        (tally, failure)
-    }
-
-    fn next(&self, next: &AtomicU64, stop: &AtomicBool) -> Option<u64> {
-        let late = self.until.is_some_and(|until| Instant::now() >= until);
-        if late || stop.load(Ordering::Relaxed) {
-            return None;
-        }
-        let seed = next.fetch_add(1, Ordering::Relaxed);
-        (seed < self.seeds.end).then_some(seed)
+        total.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner).1
     }
 }
 
@@ -167,7 +184,9 @@ const fn word(assumption: Assumption) -> &'static str {
         Assumption::ClockRate { .. } => "ClockRate",
         Assumption::ClocksGoOn { .. } => "ClocksGoOn",
         Assumption::HonestAgent { .. } => "HonestAgent",
+        Assumption::StopsInTime { .. } => "StopsInTime",
         Assumption::StateKept { .. } => "StateKept",
+        Assumption::MeetingSaved { .. } => "MeetingSaved",
         Assumption::TrueWord { .. } => "TrueWord",
         Assumption::SameSettings { .. } => "SameSettings",
     }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::fault::{Fault, Manner, Order};
+use crate::fault::{Fault, Helper, Manner, Order};
 use crate::scene::{Holder, Scene, Taker};
 
 /// The kinds of faults that a plan is drawn from.
-pub const KINDS: [&str; 58] = [
+pub const KINDS: [&str; 71] = [
     "loss",
     "burst",
     "delay",
@@ -66,6 +66,19 @@ pub const KINDS: [&str; 58] = [
     "reset-stuck",
     "reset-free",
     "promises",
+    "kill-daemon",
+    "kill-executor",
+    "kill-supervisor",
+    "kill-feeder",
+    "stall-helper",
+    "late",
+    "unwell",
+    "restart",
+    "reinit",
+    "replica",
+    "storage",
+    "disk-path",
+    "edit",
 ];
 
 /// Returns the name under which a fault is counted: agents and orders have one for each manner.
@@ -80,12 +93,16 @@ pub const fn name(fault: &Fault) -> &'static str {
             Manner::LieStarted => "lie-started",
             Manner::LieStopped => "lie-stopped",
             Manner::Slow(_) => "slow",
+            Manner::Late => "late",
         },
         Fault::Order { order, .. } => match order {
             Order::Standby => "standby",
             Order::Takeover => "takeover",
             Order::Leave => "leave",
             Order::Failed => "failed",
+            Order::Unwell => "unwell",
+            Order::Restart => "restart",
+            Order::Reinit => "reinit",
             Order::Able => "able",
             Order::Unable => "unable",
             Order::Ready => "ready",
@@ -95,6 +112,11 @@ pub const fn name(fault: &Fault) -> &'static str {
             Order::Disable => "disable",
             Order::Enable => "enable",
             Order::Move(_) => "move",
+        },
+        Fault::KillHelper { helper, .. } => match helper {
+            Helper::Executor => "kill-executor",
+            Helper::Supervisor => "kill-supervisor",
+            Helper::Feeder => "kill-feeder",
         },
         Fault::ResetStuck { stuck: false } => "reset-free",
         _ => fault.kind(),

@@ -8,9 +8,12 @@
 //! an argument, and what is given is the host's steady clock ([`ClockRate`](Fault::ClockRate)).
 
 mod choice;
+mod key;
 mod told;
 
-pub use choice::{Keys, Manner, Order, Rubbish, Step};
+pub use choice::{Delivery, Edit, Helper, Keys, Manner, Order, Rubbish, Step, Trouble};
+pub use key::Key;
+pub(crate) use key::Table;
 
 use serde::{Deserialize, Serialize};
 
@@ -87,10 +90,32 @@ pub enum Fault {
     /// are.
     Heal,
 
-    /// The process dies; its kernel answers on until the lease ends, and its services run on.
+    /// All processes of lifesign die; the kernel answers on until the lease ends, and the services
+    /// run on.
     Kill {
         /// Whose.
         host: u8,
+    },
+    /// The daemon dies alone, and the service manager starts the next one.
+    KillDaemon {
+        /// Whose.
+        host: u8,
+    },
+    /// Another process of lifesign dies alone.
+    KillHelper {
+        /// Whose.
+        host: u8,
+        /// Which.
+        helper: Helper,
+    },
+    /// It does not run for a while, as after SIGSTOP.
+    StallHelper {
+        /// Whose.
+        host: u8,
+        /// Which.
+        helper: Helper,
+        /// How long.
+        span: Micros,
     },
     /// The machine dies.
     Crash {
@@ -194,6 +219,29 @@ pub enum Fault {
         /// How long each turn lasts.
         span: Micros,
     },
+    /// The replica of the database has this trouble from now on.
+    Replica {
+        /// Whose.
+        host: u8,
+        /// Which.
+        trouble: Trouble,
+    },
+    /// The agents of storage fences behave differently from now on.
+    Storage {
+        /// Whose.
+        host: u8,
+        /// Whether the disk refuses to register the server.
+        is_refused: bool,
+        /// How many ticks they take before their effect, and again after it.
+        delay: u8,
+    },
+    /// The way of a server to the quorum disk is slow, fails or hangs from now on.
+    DiskPath {
+        /// Whose.
+        host: u8,
+        /// How.
+        pick: u32,
+    },
 
     /// An operator says something, or the machine changes.
     Order {
@@ -203,6 +251,17 @@ pub enum Fault {
         group: Option<u8>,
         /// What.
         order: Order,
+    },
+    /// An operator edits the file of a server.
+    Edit {
+        /// Whose.
+        host: u8,
+        /// In which group.
+        group: u8,
+        /// What.
+        edit: Edit,
+        /// What is done with the file then.
+        delivery: Delivery,
     },
     /// A server starts again with other settings than before.
     Reconfigure {

@@ -10,12 +10,12 @@
 //! A [`plan`] is one run as data: a seed draws it while it is played, [`shrink`] makes one small
 //! that shows a fault, and those that have taught something are kept. [`trace`] tells a run one
 //! event a line, with the marks of the [`scene`]; a [`campaign`] plays many seeds and counts, with
-//! the [`coverage`], what they met. The program `simulate` does all of that.
+//! the [`coverage`] and the [`pairs`], what they met. The program `simulate` does all of that.
 //!
-//! [`explore`] tries everything that can happen in small clusters, and [`fuzz`] what any bytes do.
+//! [`explore`] tries everything that can happen in small clusters, [`reservation`] each order of a
+//! shared disk's commands, and [`fuzz`] what any bytes do.
 //! Nothing here needs the daemon, a privilege or a network.
 //!
-//! Clusters with configuration files are played in the package `lifesign-cluster-tests`.
 //! Tests of the daemon are in the package `lifesign-system-tests`. They use from here a [`scratch`]
 //! for what they write, [`random`] numbers, and the list of programs that this project [`needs`].
 
@@ -25,8 +25,10 @@ pub mod explore;
 pub mod fault;
 pub mod fuzz;
 pub mod oracle;
+pub mod pairs;
 pub mod plan;
 pub mod random;
+pub mod reservation;
 pub mod scene;
 pub mod scratch;
 pub mod seen;

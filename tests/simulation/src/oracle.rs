@@ -14,6 +14,7 @@
 //! | who is ready for what | `readiness` |
 //! | how long nobody answers, and that healing brings everything back | `service` |
 //! | that a guarded service never runs twice | `twice` |
+//! | one holder and growing tokens, whoever the members are | `machines` |
 //! | resets, and proof where `fence` asks for it | `resets` |
 //! | what goes out on serial lines | `lines` |
 //!
@@ -24,6 +25,7 @@ mod decrees;
 mod hearing;
 mod judge;
 mod lines;
+mod machines;
 mod places;
 mod readiness;
 mod resets;
@@ -39,20 +41,21 @@ pub use verdict::{Assumption, Rule, Wrong};
 
 use lifesign_core::group::{Guard, Reason, Role};
 
-use crate::fault::{Fault, Manner, Order};
+use crate::fault::{Edit, Fault, Helper, Manner, Order};
 use crate::seen::{End, Seen};
 use crate::world::{Micros, Setup};
 use book::Book;
 use decrees::{Decrees, Known};
 use hearing::Hearing;
 use lines::Lines;
+use machines::Machines;
 use places::Places;
 use readiness::Readiness;
 use resets::{Request, Resets};
 use service::Service;
 use terms::{ROUNDING, Terms, Voters};
-use twice::Running;
-use verdict::Verdicts;
+use twice::{Instance, Running};
+use verdict::{Verdicts, rests_on};
 
 /// One member, as far as it can be seen.
 #[derive(Clone, Debug, Default)]
@@ -78,9 +81,12 @@ pub struct Oracle {
     decrees: Decrees,
     hearing: Hearing,
     lines: Lines,
+    machines: Machines,
     resets: Resets,
     places: Places,
     readiness: Readiness,
+    /// The groups that may have begun anew under another name, and with new tokens.
+    renamed: Vec<u8>,
     running: Running,
     service: Service,
     verdicts: Verdicts,
@@ -102,9 +108,11 @@ impl Oracle {
             decrees: Decrees::new(&terms),
             hearing: Hearing::new(&terms),
             lines: Lines::default(),
+            machines: Machines::default(),
             resets: Resets::default(),
             places: Places::new(&terms),
             readiness: Readiness::new(&terms),
+            renamed: Vec::new(),
             running: Running::default(),
             service: Service::new(&terms),
             verdicts: Verdicts::default(),
@@ -114,6 +122,10 @@ impl Oracle {
 
     /// Takes note of what was seen at `at`, which is never earlier than what was seen before.
     pub fn see(&mut self, at: Micros, seen: &Seen) {
+        self.see_machines(at, seen);
+        if self.terms.has_other_members && !is_about_machines(seen) {
+            return;
+        }
         self.judge_due(at);
         self.judge_places(at);
         match *seen {
@@ -132,7 +144,13 @@ impl Oracle {
             Seen::Answers { host, group, token, until } => {
                 self.judge_answers(host, group, token, until, at);
             }
-            Seen::Service { host, group, runs } => self.judge_service(host, group, runs, at),
+            Seen::Service { host, group, program, runs, is_guarded } => {
+                self.judge_service(Instance { host, group, program }, runs, is_guarded, at);
+            }
+            Seen::StopInterrupted { host } => self.stop_may_be_late(host),
+            Seen::Edited => self.terms.is_edited = true,
+            Seen::MembersEdited => self.terms.has_other_members = true,
+            Seen::MeetingLost { host } => self.verdicts.broke(Assumption::MeetingSaved { host }),
             Seen::Silent { host, group } => self.silent(host, group, at),
             Seen::Role { host, group, role, reason } => self.role(host, group, role, reason, at),
             Seen::Peer { host, peer, condition } => self.judge_peer(host, peer, condition, at),
@@ -153,7 +171,7 @@ impl Oracle {
             Seen::Decreed { host, stamp, disabled, maintenance } => {
                 self.decreed(host, Known { stamp, disabled, maintenance }, at);
             }
-            Seen::Saved { .. } => {}
+            Seen::Saved { .. } | Seen::Written(_) => {}
             Seen::ResetAsked { .. }
             | Seen::Pulse { .. }
             | Seen::PulseEnded { .. }
@@ -184,6 +202,12 @@ impl Oracle {
         self.verdicts.all.iter().find(|wrong| wrong.is_fatal())
     }
 
+    /// Returns the largest token under which a group was started.
+    #[must_use]
+    pub const fn token(&self, group: u8) -> u32 {
+        self.machines.token(group)
+    }
+
     /// Returns the assumptions that were broken so far.
     #[must_use]
     pub fn broken(&self) -> &[Assumption] {
@@ -202,10 +226,11 @@ impl Oracle {
         self.terms.convergence(false)
     }
 
-    /// Takes note of what a trial on a clone of the world has found. Any broken assumption excuses
-    /// it.
+    /// Takes note of what the world has found by itself. Unless that is about data, any broken
+    /// assumption excuses it.
     pub fn convict(&mut self, wrong: Wrong) {
-        self.verdicts.blame(wrong, |_| true);
+        let (terms, rule) = (&self.terms, wrong.rule);
+        self.verdicts.blame(wrong, |broken| !rule.is_of_data() || rests_on(terms, rule, broken));
     }
 
     fn member(&self, host: u8) -> Option<&Member> {
@@ -237,6 +262,9 @@ impl Oracle {
         let place = self.terms.place(host);
         let Some(member) = self.members.get_mut(place) else { return };
         member.running = false;
+        if how == End::Left {
+            member.wants.fill(None);
+        }
         let running = self.members.iter().enumerate();
         let rest =
             running.fold(0, |all: Voters, (voter, it)| all | Voters::from(it.running) << voter);
@@ -283,9 +311,6 @@ impl Oracle {
         }
         let wrong = self.decrees.role(place, group, (role, reason), is_new, at);
         self.blame_word(host, wrong, at);
-        if matches!(reason, Reason::StartFailed | Reason::Failed | Reason::StopFailed) {
-            self.service.has_failed = true;
-        }
         self.places.role(host, group, role, reason, at);
         if let Role::Starting(token) = role {
             self.judge_start(host, group, token.0, at);
@@ -308,7 +333,31 @@ impl Oracle {
             && (0..self.terms.groups).all(|group| self.book.served_until(group) > at)
     }
 
-    fn fault(&mut self, fault: &Fault, at: Micros) {
+    /// Without a watchdog, nothing ends a service then in time.
+    fn stop_may_be_late(&mut self, host: u8) {
+        if self.terms.is_unwatched && host < 16 {
+            self.verdicts.broke(Assumption::StopsInTime { host });
+        }
+    }
+
+    /// Takes note of the assumptions that a fault breaks.
+    fn note_broken(&mut self, fault: &Fault) {
+        if let Fault::Kill { host }
+        | Fault::Pause { host, .. }
+        | Fault::Stall { host, .. }
+        | Fault::Freeze { host, .. }
+        | Fault::Reconfigure { host, .. }
+        | Fault::Promises { host, .. }
+        | Fault::StallHelper { host, .. }
+        | Fault::KillHelper { host, helper: Helper::Supervisor }
+        | Fault::Agent {
+            host,
+            manner: Manner::Hang | Manner::FailStop | Manner::Slow(_),
+            ..
+        } = *fault
+        {
+            self.stop_may_be_late(host);
+        }
         let broken = match *fault {
             Fault::Suspend { host, .. } => Some(Assumption::ClocksGoOn { host }),
             Fault::LoseState { host } | Fault::TearState { host } => {
@@ -323,6 +372,16 @@ impl Oracle {
             _ => None,
         };
         broken.into_iter().for_each(|assumption| self.verdicts.broke(assumption));
+    }
+
+    fn fault(&mut self, fault: &Fault, at: Micros) {
+        self.note_broken(fault);
+        if let Fault::Edit { group, edit: Edit::RenameGroup | Edit::RemoveGroup, .. } = *fault {
+            self.renamed.push(group);
+        }
+        if self.terms.has_other_members {
+            return;
+        }
         if let Fault::Stall { span, .. } = *fault {
             // It begins within so many effects, of which each heartbeat has several.
             self.service.broken_until(at + span + 20 * self.terms.heartbeat);
@@ -337,6 +396,7 @@ impl Oracle {
         if let Fault::Pause { span, .. }
         | Fault::Freeze { span, .. }
         | Fault::Suspend { span, .. }
+        | Fault::StallHelper { span, .. }
         | Fault::HoldBack { span, .. }
         | Fault::Reflect { span, .. } = *fault
         {
@@ -370,8 +430,21 @@ impl Oracle {
     }
 }
 
+/// Returns whether something means the same whichever numbers the members have in frames.
+const fn is_about_machines(seen: &Seen) -> bool {
+    matches!(
+        seen,
+        Seen::Service { .. }
+            | Seen::StopInterrupted { .. }
+            | Seen::Clock { .. }
+            | Seen::Fault(_)
+            | Seen::MeetingLost { .. }
+    )
+}
+
+/// Returns whether every other server is silent before a group starts.
 fn fenced(terms: &Terms) -> bool {
-    terms.guard == Guard::Fence
+    terms.guard == Guard::Fence && !terms.has_storage_fences
 }
 
 fn request(seen: &Seen) -> Option<(Request, u8, u32)> {

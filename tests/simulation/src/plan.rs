@@ -16,13 +16,13 @@ pub use text::PlanError;
 use std::fmt;
 
 use crate::coverage::Coverage;
-use crate::fault::Fault;
+use crate::fault::{Edit, Fault};
 use crate::oracle::Wrong;
 use crate::scene::Scene;
 use crate::seen::Seen;
 use crate::world::{Micros, Setup};
 
-use draw::Draw;
+pub(crate) use draw::{Card, Draw, is_possible};
 use play::Player;
 
 /// What is played.
@@ -57,6 +57,10 @@ pub struct Report {
     pub convergence: u64,
     /// Which faults met which states.
     pub coverage: Coverage,
+    /// The edits that have made another file.
+    pub edits: Vec<Edit>,
+    /// What the world has noted last, if a promise was broken.
+    pub told: String,
 }
 
 /// Something that went wrong in a run.

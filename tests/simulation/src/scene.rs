@@ -133,7 +133,8 @@ impl Scene {
     #[must_use]
     pub fn new(setup: &Setup) -> Self {
         let groups = usize::from(setup.groups);
-        let hosts = (0..setup.nodes).chain((0..setup.witnesses).map(|number| 16 + number));
+        let hosts = (0..setup.servers())
+            .chain((0..setup.witnesses + setup.spare_witnesses).map(|number| 16 + number));
         let actor = |host| Actor {
             host,
             runs: false,

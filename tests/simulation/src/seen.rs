@@ -9,7 +9,7 @@ use std::hash::Hasher;
 use lifesign_core::engine::Condition;
 use lifesign_core::group::{GroupSet, Reason, Role};
 
-use crate::fault::Fault;
+use crate::fault::{Edit, Fault};
 use crate::world::Micros;
 
 /// An end of what a kernel answers for that nothing but a stop, a crash or a reset brings about.
@@ -102,7 +102,27 @@ pub enum Seen {
         group: u8,
         /// Whether it runs from now on.
         runs: bool,
+        /// Which program it is. Those whose numbers differ by 16 work on the same data.
+        program: u8,
+        /// Whether the active configuration of every server has a guard for it.
+        is_guarded: bool,
     },
+    /// The executor of a server has died while it ran a stop.
+    StopInterrupted {
+        /// Whose.
+        host: u8,
+    },
+    /// A file differs for the first time from those with which the cluster was installed.
+    Edited,
+    /// From now on, a member's number in frames may be another than that of its machine.
+    MembersEdited,
+    /// A server with a quorum disk starts, and has not saved its first meeting with the other.
+    MeetingLost {
+        /// Which.
+        host: u8,
+    },
+    /// An edit has made another file.
+    Written(Edit),
     /// What a voter has promised now; also said when it is renewed, and with `None` when it is
     /// freed before its end.
     Promised {

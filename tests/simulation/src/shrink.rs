@@ -4,7 +4,7 @@ use lifesign_core::group::Failback;
 
 use crate::fault::Fault;
 use crate::plan::Plan;
-use crate::world::{Micros, Setup};
+use crate::world::{Micros, Setup, can_write};
 
 /// Makes `plan` small while `shows` says that it still shows the same. Gives up after `tries`
 /// looks and returns what it has.
@@ -60,7 +60,21 @@ impl<F: FnMut(&Plan) -> bool> Shrinking<F> {
     }
 
     fn simplify_setup(&mut self) {
-        let changes: [fn(&mut Setup); 13] = [
+        let changes: [fn(&mut Setup); 27] = [
+            |setup| setup.has_remote = false,
+            |setup| setup.has_readers = false,
+            |setup| setup.data = None,
+            |setup| setup.storage_fence = None,
+            |setup| setup.requires_ready = false,
+            |setup| setup.spare_servers = 0,
+            |setup| setup.spare_witnesses = 0,
+            |setup| setup.watchdog = None,
+            |setup| setup.has_agents = false,
+            |setup| setup.has_everywhere = false,
+            |setup| setup.delegates_starts = false,
+            |setup| setup.fences_if_stuck = false,
+            |setup| setup.action_us = None,
+            |setup| setup.has_agreement = false,
             |setup| setup.has_replicas = false,
             |setup| setup.weight = None,
             |setup| setup.with.clear(),
@@ -87,7 +101,7 @@ impl<F: FnMut(&Plan) -> bool> Shrinking<F> {
             if plan.setup.wiring.is_none() {
                 plan.setup.links = plan.setup.links.max(1);
             }
-            if plan.setup.nodes <= self.plan.setup.nodes {
+            if plan.setup.nodes <= self.plan.setup.nodes && can_write(&plan.setup) {
                 self.take(plan);
             }
         }
@@ -137,6 +151,7 @@ fn halve(fault: &mut Fault) -> bool {
         | Fault::SaveFails { span, .. }
         | Fault::SaveSlow { span, .. }
         | Fault::Stall { span, .. }
+        | Fault::StallHelper { span, .. }
         | Fault::HoldBack { span, .. }
         | Fault::Reflect { span, .. }
         | Fault::Reorder { span, .. }

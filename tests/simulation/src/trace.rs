@@ -58,7 +58,7 @@ impl Trace {
                 (*voter, format!("promises group {group} to {to}"))
             }
             Seen::Decreed { host, stamp, .. } => (*host, format!("knows word {stamp:?}")),
-            Seen::Service { host, group, runs } => (
+            Seen::Service { host, group, runs, .. } => (
                 *host,
                 format!(
                     "{} the service of group {group}",
@@ -81,12 +81,8 @@ impl Trace {
             Seen::PulseEnded { target } => (*target, "is no longer being reset".into()),
             Seen::Vouched { to, target, .. } => (*to, format!("is told that {target} is silent")),
             Seen::ByHand => return Some((None, "somebody does something by hand".into())),
-            Seen::Fault(_)
-            | Seen::Sent { .. }
-            | Seen::Arrived { .. }
-            | Seen::Network { .. }
-            | Seen::OnLine { .. }
-            | Seen::Garbage { .. } => return None,
+            Seen::StopInterrupted { host } => (*host, "loses its executor during a stop".into()),
+            _ => return None,
         };
         Some((Some(host), what))
     }

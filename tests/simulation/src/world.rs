@@ -7,48 +7,76 @@
 //!
 //! | what | where |
 //! |---|---|
-//! | machines, their clocks and disks | `host`, `clock` |
-//! | one wake-up of a process | `process`, `server`, `cable`, `dongle` |
-//! | what runs beside it: agents, health checks, the disk | `executor`, `rehearsal`, `word` |
-//! | what goes on without it: kernel lease, watchdog, standstill | `kernel` |
+//! | machines, their clocks and disks | `host`, `quirks`, `clock`, `disk` |
+//! | their configuration files | `file`, `text`, `edit`, `fields` |
+//! | one wake-up of a process | `process`, `server`, `jobs`, `reload`, `cable`, `witness`, `dongle` |
+//! | the daemon's other processes | `machine`, `executor`, `supervisor`, `feeder` |
+//! | what they work on | `programs`, `database`, `storage`, `quorum_disk`, `rehearsal`, `word` |
+//! | what goes on without them: kernel lease, standstill | `kernel` |
 //! | frames on their way | `queue`, `network`, `serial`, `line` |
 //! | faults, and somebody who means ill | `apply`, `attack` |
-//! | what is seen of it all | `observe`, `resets`, `status` |
+//! | what is seen of it all | `observe`, `resets`, `status`, `liveness`, `plans`, `epochs` |
+//! | stories about members and data, and operators who play them | `cluster` |
 
 mod apply;
 mod attack;
 mod cable;
 mod clock;
-pub mod dongle;
-mod everywhere;
+pub mod cluster;
+pub mod database;
+mod disk;
+mod dongle;
+mod edit;
+mod epochs;
 mod executor;
+mod feeder;
+#[cfg(test)]
+mod fields;
+mod file;
 mod host;
+mod jobs;
 mod kernel;
 mod line;
 mod liveness;
+mod machine;
 mod network;
 mod observe;
+mod plans;
 mod process;
+mod programs;
 mod queue;
+mod quirks;
+pub mod quorum_disk;
 mod rehearsal;
+mod reload;
 mod resets;
 mod serial;
 mod server;
 mod setup;
 mod start;
 mod status;
+mod storage;
+mod supervisor;
+mod text;
+mod witness;
 mod word;
 
-pub use everywhere::Instance;
+pub use edit::{can_edit, can_write};
+pub use host::Disk;
 pub use line::Line as SerialLine;
 pub use network::Network;
 pub use observe::{Counts, Line};
+pub use programs::Program;
+pub use quirks::Quirks;
 pub use rehearsal::{Mishap, TEST_TIMEOUT};
 pub use resets::Pulse;
 pub use server::Daemon;
-pub use setup::{Neighbours, Setup, Wiring};
+pub use setup::{Neighbours, Replication, Setup, StorageFence, Wiring};
+pub use start::{CLUSTER, FIRST_WITNESS};
+pub use storage::SharedDisk;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
 use lifesign_core::engine::{Condition, Engine};
@@ -59,6 +87,7 @@ use lifesign_core::witness::Witness;
 use lifesign_node::effect::Note;
 use lifesign_node::input::Input;
 
+use crate::fault::Helper;
 use crate::random::Random;
 use crate::seen::{End, Seen};
 use host::{Brain, Hosts};
@@ -76,13 +105,15 @@ const ECHOES: usize = MEMBERS - 1;
 const DONGLE: u8 = 16;
 /// The most groups of a simulated cluster.
 pub const GROUPS: usize = 4;
+/// How many numbers groups can have. While one is renamed, it has two.
+const NUMBERS: usize = 2 * GROUPS;
 /// The most links of a simulated cluster.
 pub const LINKS: usize = 4;
 
 /// The engine of a simulated server.
 pub type Server = Engine;
 /// A simulated witness.
-pub type Arbiter = Witness<MEMBERS, ECHOES, GROUPS, LINKS>;
+pub type Arbiter = Witness<MEMBERS, ECHOES, NUMBERS, LINKS>;
 /// The settings of a simulated server.
 pub type ServerConfig = lifesign_core::config::Config;
 
@@ -91,6 +122,23 @@ pub type ServerConfig = lifesign_core::config::Config;
 pub struct World {
     setup: Setup,
     hosts: Hosts,
+    /// Every file that was written.
+    texts: Vec<Arc<file::Text>>,
+    /// Whether one of them differs from those with which the cluster was installed.
+    is_edited: bool,
+    /// Whether a member's number in frames may be another than that of its machine.
+    has_other_members: bool,
+    epochs: epochs::Epochs,
+    /// Whether nodes may change the configuration on both sides of a split.
+    pub has_forks: bool,
+    /// What the client of the database knows.
+    pub ledger: database::Ledger,
+    /// The disk at which the servers are fenced, if they have storage fences.
+    pub shared: SharedDisk,
+    /// The quorum disk of the files that have one.
+    pub disks: quorum_disk::Disks,
+    /// How many numbers were given to commands and requests.
+    processes: u32,
     queue: Queue,
     parcels: Parcels,
     /// Each with the number of its machine.
@@ -132,10 +180,19 @@ impl World {
     /// Makes a world in which nobody runs yet. Clocks differ at random within the assumed error.
     ///
     /// # Panics
-    /// If the setup has more members, groups or links than there is room for.
+    /// If there is no room for the members, groups or links of the setup, or no file can say it.
     #[must_use]
     pub fn new(setup: Setup, seed: u64) -> Self {
-        assert!(usize::from(setup.nodes + setup.witnesses) <= MEMBERS, "at most {MEMBERS} members");
+        let mut world = Self::without_files(setup, seed);
+        world.install_files();
+        world
+    }
+
+    fn without_files(setup: Setup, seed: u64) -> Self {
+        assert!(
+            usize::from(setup.servers() + setup.witnesses) <= MEMBERS,
+            "at most {MEMBERS} members"
+        );
         assert!(usize::from(setup.groups) <= GROUPS, "at most {GROUPS} groups");
         let links = usize::from(setup.links) + usize::from(setup.wiring.is_some());
         assert!(links <= LINKS, "at most {LINKS} links");
@@ -144,6 +201,15 @@ impl World {
         let begun = 1_000_000;
         let mut world = Self {
             hosts: Hosts::new(&setup, &mut random),
+            texts: Vec::new(),
+            is_edited: false,
+            has_other_members: false,
+            epochs: epochs::Epochs::default(),
+            has_forks: setup.fence_delay_ms.is_some(),
+            ledger: database::Ledger::new(),
+            shared: SharedDisk::default(),
+            disks: quorum_disk::Disks::new(seed, setup.tick()),
+            processes: 0,
             queue: Queue::default(),
             mishaps: Vec::new(),
             parcels: Parcels::default(),
@@ -167,6 +233,9 @@ impl World {
             random,
             setup,
         };
+        if world.setup.data.is_some() {
+            world.queue.push(begun, Happening::Tick);
+        }
         world.tell_clocks();
         world
     }
@@ -174,14 +243,20 @@ impl World {
     /// Makes a world in which everybody runs and every group is held.
     ///
     /// # Panics
-    /// If a group is not held after 200 heartbeats.
+    /// If a group is not held after 200 heartbeats and the time that its guard adds to a promise.
     #[must_use]
     pub fn running(setup: Setup, seed: u64) -> Self {
         let mut world = Self::new(setup, seed);
         for number in world.numbers() {
             world.start(number);
         }
-        world.run_for(200 * world.setup.heartbeat_ms * 1000);
+        let Setup { heartbeat_ms, promise_ms, guard, .. } = world.setup;
+        let added_ms = if guard == lifesign_core::group::Guard::Stop {
+            world.setup.promise_for(promise_ms)
+        } else {
+            0
+        };
+        world.run_for((200 * heartbeat_ms + added_ms) * 1000);
         for group in 0..world.setup.groups {
             assert!(world.holder(group).is_some(), "group {group} is not held: {}", world.told());
         }
@@ -195,8 +270,21 @@ impl World {
         self.hosts.iter().map(|host| host.number).filter(|number| Hosts::is_own(*number)).collect()
     }
 
-    /// Kills the process on `number`. Its kernel answers on until the lease ends, and its services
-    /// run on.
+    /// Returns the servers of the cluster that is watched, with the spare ones.
+    fn servers(&self) -> impl Iterator<Item = &host::Host> {
+        self.hosts.iter().take(self.setup.servers().into())
+    }
+
+    /// Returns those that are in the configuration which was active on them last.
+    fn members(&self) -> impl Iterator<Item = &host::Host> {
+        let is_listed = |host: &&host::Host| {
+            host.files.iter().any(|files| files.active.file.servers.contains(&host.name))
+        };
+        self.servers().filter(is_listed)
+    }
+
+    /// Kills all processes of lifesign on `number`. Its kernel answers on until the lease ends, and
+    /// its services run on.
     pub fn kill(&mut self, number: u8) {
         self.note(format!("{number} is killed"));
         self.end(number, End::Killed);
@@ -210,25 +298,39 @@ impl World {
         self.follow_reset_line();
     }
 
-    /// Ends the process on `number`, and unless it is killed alone, the machine with it.
+    /// Ends all processes of lifesign on `number` with their commands, and unless they are killed,
+    /// the machine too.
     fn end(&mut self, number: u8, how: End) {
-        let Some(host) = self.hosts.get_mut(number) else { return };
-        let ran = host.brain.take().is_some_and(|brain| !matches!(brain, Brain::Sweeping(_)));
-        for (_, parcel) in std::mem::take(&mut host.inbox) {
-            self.parcels.release(parcel);
+        let Some(place) = self.hosts.find(number) else { return };
+        for helper in [Helper::Executor, Helper::Supervisor, Helper::Feeder] {
+            self.end_helper(place, helper);
         }
-        let Some(host) = self.hosts.get_mut(number) else { return };
-        (host.dies, host.stall, host.told_stamp) = (None, None, None);
-        host.tasks.retain(|task| how == End::Killed && task.outlives_process());
-        host.sites.iter_mut().for_each(|site| site.role = host::Site::default().role);
-        host.promised.fill(None);
-        host.conditions.fill(Condition::Unmet);
+        let host = self.hosts.at(place);
+        host.tasks
+            .retain(|task| how == End::Killed && matches!(task.what, machine::What::Delegated(_)));
         if how != End::Killed {
             host.life += 1;
             host.standstill = None;
             host.paused_until = 0;
-            self.take_down(number);
+            self.take_down(place);
         }
+        self.end_daemon(number, how);
+    }
+
+    /// Ends the process on `number` that decides.
+    fn end_daemon(&mut self, number: u8, how: End) {
+        let Some(place) = self.hosts.find(number) else { return };
+        self.give_up_request(place);
+        let host = self.hosts.at(place);
+        let ran = host.brain.take().is_some_and(|brain| !matches!(brain, Brain::Starting(_)));
+        for arrival in std::mem::take(&mut host.inbox) {
+            self.parcels.release(arrival.parcel);
+        }
+        (host.dies, host.stall, host.told_stamp) = (None, None, None);
+        host.sites.iter_mut().for_each(|site| site.role = host::Site::default().role);
+        host.promised.fill(None);
+        host.conditions.fill(Condition::Unmet);
+        host.wake_machine(self.now);
         if ran && Hosts::is_own(number) {
             self.see(Seen::Ended { host: number, how });
         }
@@ -261,7 +363,7 @@ impl World {
     pub fn daemon(&self, number: u8) -> Option<&Daemon> {
         match self.hosts.get(number)?.brain.as_ref()? {
             Brain::Server(process) => Some(&process.node),
-            Brain::Sweeping(_) | Brain::Witness(_) | Brain::Dongle(_) => None,
+            Brain::Starting(_) | Brain::Witness(_) | Brain::Dongle(_) => None,
         }
     }
 
@@ -269,8 +371,8 @@ impl World {
     #[must_use]
     pub fn witness(&self, number: u8) -> Option<&Arbiter> {
         match self.hosts.get(number)?.brain.as_ref()? {
-            Brain::Witness(witness) => Some(witness),
-            Brain::Server(_) | Brain::Sweeping(_) | Brain::Dongle(_) => None,
+            Brain::Witness(server) => Some(&server.witness),
+            Brain::Server(_) | Brain::Starting(_) | Brain::Dongle(_) => None,
         }
     }
 
@@ -296,6 +398,16 @@ impl World {
                 process.replies.push(Input::Other);
                 host.wake = now;
             }
+        }
+    }
+
+    /// Gives the daemon on `number` something to read.
+    fn tell_daemon(&mut self, number: u8, input: Input) {
+        if let Some(host) = self.hosts.get_mut(number)
+            && let Some(Brain::Server(process)) = &mut host.brain
+        {
+            process.replies.push(input);
+            host.wake = self.now;
         }
     }
 
@@ -325,7 +437,9 @@ impl World {
             }
             self.run_kernels();
             for place in 0..self.hosts.len() {
-                self.run_tasks(place);
+                if self.hosts.at(place).due <= self.now {
+                    self.run_machine(place);
+                }
                 if self.hosts.at(place).is_due(self.now) {
                     self.run_process(place);
                 }
@@ -338,16 +452,14 @@ impl World {
 
     fn happen(&mut self, happening: Happening) {
         match happening {
-            Happening::Frame { to, link, parcel } => self.take_in(to, link, parcel),
+            Happening::Frame { to, from, link, parcel } => self.take_in(to, from, link, parcel),
+            Happening::Tick => self.run_databases(),
+            Happening::QuorumDisk { node } => self.serve_quorum_disk(node.into()),
             Happening::Note { to, number } => self.take_in_note(to, number),
             Happening::Saved { node, life, token } => self.saved(node, life, token),
             Happening::Save { node, boot, token } => self.save_again(node, boot, token),
             Happening::Bytes { line, parcel } => self.arrive(line, parcel),
-            Happening::Boot { node } => {
-                if !self.is_running(node) {
-                    self.start(node);
-                }
-            }
+            Happening::Boot { node } => self.boot(node),
         }
     }
 }

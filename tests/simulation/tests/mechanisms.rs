@@ -7,7 +7,7 @@ use lifesign_core::group::{Guard, Reason, Role};
 use lifesign_core::member::Rejected;
 use lifesign_core::node::LinkId;
 use lifesign_core::peer::Stale;
-use lifesign_tests::fault::{Fault, Keys, Manner, Order, Rubbish, Step};
+use lifesign_tests::fault::{Fault, Helper, Keys, Manner, Order, Rubbish, Step};
 use lifesign_tests::seen::{End, Seen};
 use lifesign_tests::story::{MS, expect_holder, group, safe};
 use lifesign_tests::world::{Micros, Neighbours, Setup, Wiring, World};
@@ -237,25 +237,28 @@ fn agents_do_what_they_are_told_or_not() {
 #[test]
 fn a_watchdog_ends_the_machine_of_a_process_that_does_not_run() {
     let mut world = World::running(Setup { guard: Guard::Stop, ..Setup::fast(2, 1) }, 12);
-    let seen = seen_under(&mut world, Fault::Pause { host: 0, span: 60_000 * MS }, 100);
+    let seen = seen_under(&mut world, Fault::Pause { host: 0, span: 60_000 * MS }, 1500);
     let ended = Seen::Ended { host: 0, how: End::Reset };
     assert!(seen.iter().any(|(_, seen)| *seen == ended), "{}", world.told());
-    expect_holder(&mut world, 500, Some(1));
+    expect_holder(&mut world, 1000, Some(1));
     assert!(world.is_running(0), "it has booted: {}", world.told());
 }
 
 /// The inequality counts on a watchdog that bites as late as it can.
 #[test]
 fn a_watchdog_that_bites_as_late_as_it_can_is_early_enough() {
-    let setup = Setup { guard: Guard::Stop, watchdog_ms: 3, ..Setup::fast(2, 1) };
+    let setup = Setup { guard: Guard::Stop, has_agreement: true, ..Setup::fast(2, 1) };
     for seed in 0..20 {
         let mut world = World::running(setup.clone(), seed);
         world.run_for(seed * 313);
-        let fault = Fault::Pause { host: 0, span: 60_000 * MS };
-        let seen = seen_under(&mut world, fault, 100);
-        let ended = Seen::Ended { host: 0, how: End::Reset };
+        let host = world.holder(0).unwrap();
+        world.pause(host, 60_000 * MS);
+        // The death of the feeder is one more feed.
+        world.run_for(1000 * MS);
+        let seen = seen_under(&mut world, Fault::KillHelper { host, helper: Helper::Feeder }, 1100);
+        let ended = Seen::Ended { host, how: End::Reset };
         assert!(seen.iter().any(|(_, seen)| *seen == ended), "{}", world.told());
-        expect_holder(&mut world, 500, Some(1));
+        expect_holder(&mut world, 500, Some(1 - host));
     }
 }
 

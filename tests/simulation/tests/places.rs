@@ -103,7 +103,7 @@ fn its_leader_is_handed_over_only_once_the_follower_is_down() {
 
 #[test]
 fn when_authority_ends_nothing_waits() {
-    let setup = Setup { guard: Guard::Stop, ..following(2, 1) };
+    let setup = Setup { guard: Guard::Stop, watchdog: Some(false), ..following(2, 1) };
     let mut world = World::running(setup, 3);
     world.watch();
     world.take_seen();

@@ -13,7 +13,7 @@ fn set_ready(world: &mut World, host: u8, is_ready: bool) {
     let order = if is_ready { Order::Ready } else { Order::Unready };
     world.apply(&Fault::Order { host, group: Some(0), order });
     // A check that has failed is asked again after its interval.
-    world.run_for(if is_ready { 50 * MS } else { MS });
+    world.run_for(if is_ready { 110 * MS } else { MS });
 }
 
 #[test]

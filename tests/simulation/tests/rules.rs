@@ -8,7 +8,7 @@ use lifesign_core::engine::Obstacle;
 use lifesign_core::frame::{self, Body, Echo, Header, LinkClass, MAX_FRAME_LEN, Phase, Want};
 use lifesign_core::group::{Guard, Role, Token};
 use lifesign_core::member::Rejected;
-use lifesign_core::node::{BootId, ClusterId, LinkId, LinkSet, NodeId};
+use lifesign_core::node::{BootId, LinkId, LinkSet, NodeId};
 use lifesign_core::relay::PortId;
 use lifesign_core::reset::{Arm, RequestId};
 use lifesign_core::stream::enframe;
@@ -17,7 +17,7 @@ use lifesign_firmware::Small;
 use lifesign_firmware::dongle::{Board, Stored};
 use lifesign_firmware::events::Ring;
 use lifesign_tests::story::{MS, expect_holder, group, safe};
-use lifesign_tests::world::{Setup, World, keyring};
+use lifesign_tests::world::{CLUSTER, Setup, World, keyring};
 
 fn node(number: u8) -> NodeId {
     NodeId::new(number).expect("a possible node")
@@ -49,7 +49,7 @@ fn forge(world: &World, to: u8, sender: u8, on: u8, wants: &[Want]) -> Vec<u8> {
         .peers
         .session(node(sender))
         .map_or((BootId::new(77), 0), |session| (session.boot, session.newest));
-    let cluster = ClusterId(7);
+    let cluster = CLUSTER;
     let key = KeyId(0);
     let sequence = newest + 1;
     let (class, link) = (LinkClass::Udp, link(on));
@@ -210,29 +210,34 @@ fn of_two_holders_the_one_with_the_older_token_stops() {
 #[test]
 fn what_has_to_stop_is_never_up_on_two() {
     for seed in 0..12 {
-        let setup = Setup { guard: Guard::Stop, start_us: 4 * MS, ..Setup::fast(2, 1) };
+        let setup = Setup {
+            guard: Guard::Stop,
+            has_agreement: true,
+            start_us: 4 * MS,
+            ..Setup::fast(2, 1)
+        };
         let mut world = World::running(setup, seed);
         for taker in [1, 0, 1] {
             world.run_for(seed * 313);
             world.order(taker, |engine, now| engine.handle_takeover(None, now));
             expect_holder(&mut world, 200, Some(taker));
         }
-        world.pause(1, 300 * MS);
-        expect_holder(&mut world, 200, Some(0));
-        world.run_for(300 * MS);
+        world.pause(1, 3000 * MS);
+        expect_holder(&mut world, 2400, Some(0));
+        world.run_for(3000 * MS);
         world.kill(0);
-        expect_holder(&mut world, 200, Some(1));
+        expect_holder(&mut world, 2400, Some(1));
     }
 }
 
 #[test]
 fn a_machine_that_is_fed_late_is_reset_before_another_starts() {
     for seed in 0..12 {
-        let setup = Setup { guard: Guard::Stop, watchdog_ms: 3, ..Setup::fast(2, 1) };
+        let setup = Setup { guard: Guard::Stop, has_agreement: true, ..Setup::fast(2, 1) };
         let mut world = World::running(setup, seed);
         world.run_for(seed * 313);
-        world.pause(0, 300 * MS);
-        expect_holder(&mut world, 200, Some(1));
+        world.pause(0, 3000 * MS);
+        expect_holder(&mut world, 2400, Some(1));
     }
 }
 
@@ -351,7 +356,8 @@ fn a_node_s_own_promise_binds_it_whatever_the_operator_asks() {
 #[test]
 fn what_is_being_stopped_is_not_free() {
     for seed in 0..12 {
-        let timing = Setup { promise_ms: 100, stop_ms: 60, start_us: 50 * MS, ..Setup::fast(2, 1) };
+        let timing =
+            Setup { watchdog: Some(false), stop_ms: 60, start_us: 50 * MS, ..Setup::fast(2, 1) };
         let mut world = World::running(Setup { guard: Guard::Stop, ..timing }, seed);
         world.run_for(seed * 313);
         world.order(1, |engine, now| engine.handle_takeover(None, now));
@@ -434,7 +440,7 @@ fn a_server_speaks_of_its_own_groups_alone_also_after_a_restart() {
     let own: Vec<_> = world.recorded.iter().filter(|frame| frame.0 == 0).collect();
     assert!(own.len() > 50, "{}", world.told());
     for (_, _, _, bytes) in own {
-        let read = frame::decode::<2, 1>(bytes, ClusterId(7), &keyring());
+        let read = frame::decode::<2, 1>(bytes, CLUSTER, &keyring());
         assert!(read.is_ok(), "{read:?}");
     }
 }
@@ -443,7 +449,7 @@ fn a_server_speaks_of_its_own_groups_alone_also_after_a_restart() {
 #[test]
 fn an_open_request_for_a_reset_is_not_even_answered() {
     let settings = Settings {
-        cluster: ClusterId(7),
+        cluster: CLUSTER,
         me: node(16),
         heartbeat_ms: 20,
         dead_ms: 60,

@@ -356,8 +356,8 @@ fn a_survivor_keeps_its_group_if_it_notices_a_crash_before_the_witness() {
     let wired = Setup::wired(2, 1, Wiring::Dongle);
     for setup in [Setup::fast(2, 1), Setup::fast(2, 3), Setup::standard(2, 1), wired] {
         let (heartbeat, stop_ms) = (setup.heartbeat_ms * MS, 2 * setup.promise_ms);
-        let promise_ms = setup.promise_ms + stop_ms;
-        let setup = Setup { groups: 3, guard: Guard::Stop, stop_ms, promise_ms, ..setup };
+        let setup =
+            Setup { groups: 3, guard: Guard::Stop, stop_ms, watchdog: Some(false), ..setup };
         for seed in 0..20 {
             let mut world = World::running(setup.clone(), seed);
             world.run_for(seed * heartbeat / 7);
@@ -366,7 +366,7 @@ fn a_survivor_keeps_its_group_if_it_notices_a_crash_before_the_witness() {
             world.cut(0, 1);
             world.run_for(seed % 2 * heartbeat);
             world.crash(0);
-            expect_holder(&mut world, 10 * setup.promise_ms, Some(1));
+            expect_holder(&mut world, 10 * setup.promise_for(setup.promise_ms), Some(1));
             assert_eq!(world.outage[1], 0, "seed {seed}: {}", world.told());
         }
     }

@@ -49,7 +49,7 @@ fn whatever_breaks_the_promises_are_kept_and_healing_brings_every_group_back() {
         None => 0..number("LIFESIGN_SEEDS").unwrap_or(100),
     };
     let jobs = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    let campaign = Campaign { seeds, until: None, jobs, profile: None };
+    let campaign = Campaign { seeds, until: None, jobs, profile: None, completes_pairs: false };
     if let (_, Some(Failure { plan, verdict })) = campaign.run(|_| {}) {
         panic!("seed {}: {verdict}", plan.seed);
     }

@@ -54,6 +54,7 @@ fn live(seed: u64, is_renewed: bool) -> World {
                     let renewed = read(&written(engine)).expect("what was written");
                     let steadiness = engine.member().steadiness();
                     let renewed = renewed.expect("an engine as it was").with_steadiness(steadiness);
+                    let renewed = renewed.with_floors(engine.floor_snapshot());
                     let impaired = renewed.clone().with_impaired(true);
                     *engine = if impaired == *engine { impaired } else { renewed };
                 }

@@ -202,7 +202,7 @@ fn files_are_named_after_what_is_in_them() {
 fn every_file_of_tests_belongs_to_its_program() {
     let sources = sources();
     let mut wrong = Vec::new();
-    for package in ["tests/cluster", "tests/simulation", "tests/system"] {
+    for package in ["tests/simulation", "tests/system"] {
         let manifest = fs::read_to_string(top().join(package).join("Cargo.toml")).unwrap();
         let folder = format!("{package}/tests/");
         for source in sources.iter().filter(|source| source.path.starts_with(&folder)) {
@@ -275,6 +275,27 @@ fn parts_of_the_daemon_do_not_know_each_other() {
     }
     assert!(parts.len() > 20, "only {} files belong to a part", parts.len());
     demand_none(&wrong, "what concerns another part comes back as a value to the event loop");
+}
+
+#[test]
+fn the_internal_feature_of_the_core_only_hides_items() {
+    const ITEMS: [&str; 7] =
+        ["impl", "mod ", "pub const fn ", "pub enum ", "pub fn ", "pub mod ", "pub use "];
+    let mut wrong = Vec::new();
+    for source in sources().iter().filter(|source| source.path.starts_with("core")) {
+        let lines: Vec<&str> = source.text.lines().map(str::trim).collect();
+        for (at, line) in lines.iter().enumerate().filter(|(_, line)| line.contains("__internal")) {
+            let next = lines[at..].iter().find(|line| !line.starts_with("#["));
+            let begins_with = |start: &&str| next.is_some_and(|next| next.starts_with(start));
+            let is_harmless = match *line {
+                "#[cfg(feature = \"__internal\")]" => ITEMS.iter().any(begins_with),
+                "#[cfg(not(feature = \"__internal\"))]" => begins_with(&"mod "),
+                _ => line.starts_with("#[cfg_attr(") || line.starts_with("not(feature"),
+            };
+            wrong.extend((!is_harmless).then(|| format!("{}:{}", source.path, at + 1)));
+        }
+    }
+    demand_none(&wrong, "the feature __internal switches no statement, arm, field or variant");
 }
 
 #[test]

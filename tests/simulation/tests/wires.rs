@@ -5,7 +5,7 @@ use lifesign_core::group::Guard;
 use lifesign_core::node::NodeId;
 use lifesign_tests::oracle::Rule;
 use lifesign_tests::story::{MS, expect_holder, group, safe};
-use lifesign_tests::world::{Setup, Wiring, World};
+use lifesign_tests::world::{CLUSTER, Setup, Wiring, World};
 
 fn with_dongle(nodes: u8) -> Setup {
     Setup::wired(nodes, 1, Wiring::Dongle)
@@ -285,7 +285,7 @@ fn noise_on_every_line_costs_frames_and_nothing_else() {
 fn what_has_no_right_tag_is_passed_on_to_nobody() {
     for (setup, to) in [(with_dongle(2), 16), (Setup::wired(3, 0, Wiring::Ring), 1)] {
         let mut world = World::running(setup, 18);
-        let message = [&[1, 0x31, 0, 0, 7, 0, 0, 0][..], &[200; 60][..]].concat();
+        let message = [&[1, 0x31, 0, 0][..], &CLUSTER.0.to_le_bytes(), &[200; 60]].concat();
         for port in [0, 1] {
             world.inject_message(to, port, &message);
             world.run_for(100 * MS);

@@ -66,6 +66,7 @@ impl Fencing {
 
 impl Target {
     /// Returns whether no claim waits for this fencing, because it has failed.
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     #[must_use]
     pub const fn is_withdrawn(&self) -> bool {
         self.claims.is_empty() && self.request.is_none() && !self.withdrawn.is_empty()

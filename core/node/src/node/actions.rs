@@ -40,11 +40,9 @@ impl<E: Driven> Node<E> {
     /// [`Exit::Left`](crate::effect::Exit::Left). Its end is an input as before.
     pub fn poll_last_action(&mut self) -> Option<(JobId, Job)> {
         self.ids().for_each(|id| self.run_actions(id));
-        #[cfg(feature = "__internal")]
         self.ids().for_each(|id| self.tend_everywhere(id));
         core::iter::from_fn(|| self.out.pop()).find_map(|effect| match effect {
             Effect::Run(id, job @ Job::Action(..)) => Some((id, job)),
-            #[cfg(feature = "__internal")]
             Effect::Run(id, job @ Job::Everywhere(_)) => Some((id, job)),
             _ => None,
         })
@@ -53,7 +51,6 @@ impl<E: Driven> Node<E> {
     /// Returns whether all of those have ended.
     #[must_use]
     pub fn are_actions_done(&self) -> bool {
-        #[cfg(feature = "__internal")]
         if self.groups.iter().any(|group| !group.everywhere.has_ended()) {
             return false;
         }

@@ -3,9 +3,7 @@
 use alloc::string::String;
 
 use lifesign_core::change::{Digest, Version};
-#[cfg(feature = "__internal")]
-use lifesign_core::engine::RecoveryRefusal;
-use lifesign_core::engine::{Candidate, ChangeObstacle, NoRoom, Wish};
+use lifesign_core::engine::{Candidate, ChangeObstacle, NoRoom, RecoveryRefusal, Wish};
 use lifesign_core::group::MAX_GROUPS;
 use lifesign_core::member::Names;
 use lifesign_core::node::{MAX_LINKS, NodeSet};

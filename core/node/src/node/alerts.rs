@@ -40,7 +40,6 @@ impl<E: Driven> Node<E> {
         all.extend(self.unfencing_alert());
         all.extend(self.disk_fault().map(|fault| (Alert::QuorumDisk(fault), "")));
         all.extend(self.killed.intersection(members).iter().map(|it| (Alert::Killed(it), "")));
-        #[cfg(feature = "__internal")]
         all.extend(self.strangers.doubled(&self.engine).iter().map(|it| (Alert::Doubled(it), "")));
         let unfed = self.fed.0.filter(|limit| self.now.has_reached(limit.until));
         let unfed = unfed.filter(|_| self.watchdog == crate::watchdog::Device::Armed);
@@ -73,7 +72,6 @@ impl<E: Driven> Node<E> {
             all.extend(service.faults.iter().map(|(fault, said)| match *fault {
                 Fault::Failed(action) => (Alert::ServiceFailed(id, at, action), said.as_str()),
                 Fault::Unanswered => (Alert::ServiceUnanswered(id, at), said.as_str()),
-                #[cfg(feature = "__internal")]
                 Fault::Degraded => (Alert::ServiceDegraded(id, at), said.as_str()),
             }));
             if service.is_unmonitored() {
@@ -83,7 +81,6 @@ impl<E: Driven> Node<E> {
                 all.push((Alert::ServiceRestarted(id, at), ""));
             }
         }
-        #[cfg(feature = "__internal")]
         for (program, trouble, said) in group.everywhere.troubles() {
             all.push((Alert::Everywhere(program, trouble), said));
         }
@@ -92,7 +89,6 @@ impl<E: Driven> Node<E> {
         }
         let strays = group.strays.stuck.iter().filter(|_| !group.lifecycle.is_up());
         all.extend(strays.map(|at| (Alert::Stray(id, *at), "")));
-        #[cfg(feature = "__internal")]
         all.extend(group.strays.doubled.iter().map(|at| (Alert::RunsTwice(id, *at), "")));
         all.extend(group.conflict.as_deref().map(|said| (Alert::Conflict(id), said)));
     }

@@ -39,6 +39,7 @@ impl<E: Driven> Node<E> {
     }
 
     /// Prepares a move or a stop of a group that is about to be ordered.
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     pub fn order_checkpoint(&mut self, id: GroupId, now: Instant) {
         self.begin_input(now);
         let has_checkpoint = self.replica(id).is_some_and(|(_, config)| config.has_upkeep);
@@ -49,6 +50,7 @@ impl<E: Driven> Node<E> {
     }
 
     /// Returns whether that has not ended.
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     #[must_use]
     pub fn is_checkpointing(&self, id: GroupId) -> bool {
         self.out.is_running(Job::Checkpoint(id))

@@ -171,7 +171,6 @@ impl<E: Driven> Node<E> {
                 _ if self.engine.is_disabled(id) => return None,
                 _ if is_unready => blank.with(State::Fails, Cause::Unready),
                 _ if !group.is_able => blank.with(State::Fails, Cause::Unable),
-                #[cfg(feature = "__internal")]
                 _ if self.pauses(id) => blank.with(State::Fails, Cause::Unable),
                 Some(holder) => blank.about(holder).with(State::Unknown, Cause::Unconfirmed),
                 None if !group.checks.is_ready() => blank.with(State::Unknown, Cause::Untested),
@@ -206,7 +205,6 @@ impl<E: Driven> Node<E> {
 
     /// Returns whether this node would wait longer to claim a group than it does after any move. It
     /// does after a failure, even one that raises no alert because it happened in maintenance.
-    #[cfg(feature = "__internal")]
     fn pauses(&self, id: GroupId) -> bool {
         let after_move = self.engine.config().timing.dead.times(2);
         self.engine.group(id).is_some_and(|it| it.pause_end().since(self.now) > after_move)

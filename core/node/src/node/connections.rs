@@ -32,7 +32,6 @@ impl<E: Driven> Node<E> {
 
     fn end_connections(&mut self, id: GroupId) {
         self.kept_connections = self.kept_connections.without(id);
-        #[cfg(feature = "__internal")]
         self.out.push(crate::effect::Effect::EndConnections(id));
     }
 }

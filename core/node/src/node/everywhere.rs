@@ -13,6 +13,7 @@ use crate::service::Action;
 
 impl Group {
     /// Returns its services that run on every node.
+    #[cfg(feature = "__internal")]
     #[must_use]
     pub const fn everywhere(&self) -> &Everywhere {
         &self.everywhere
@@ -21,6 +22,7 @@ impl Group {
 
 impl<E: Driven> Node<E> {
     /// Restarts such a service on this node, with those after it. That counts as no failure.
+    #[cfg(feature = "__internal")]
     pub fn order_restart_everywhere(&mut self, (id, at): (GroupId, usize), now: Instant) {
         self.begin_input(now);
         if let Some(group) = self.groups.get_mut(id.index()) {

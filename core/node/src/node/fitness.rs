@@ -31,14 +31,6 @@ impl<E: Driven> Node<E> {
         self.failed_fence(id)
     }
 
-    /// Withdraws the claims whose fencing fails, if another node can try.
-    pub(super) fn withdraw_unfenced_claims(&mut self) {
-        for id in self.fencing.poll_withdrawals(&self.engine, &self.config).iter() {
-            self.call(Call::FenceFailed(id, self.fencing.time_to_fail(id)));
-            self.tell_ready(id);
-        }
-    }
-
     /// Returns a group on `node` for whose sake the holder of another one would take that back.
     #[must_use]
     pub fn avoided_on(&self, id: GroupId, node: NodeId) -> Option<GroupId> {
@@ -50,6 +42,14 @@ impl<E: Driven> Node<E> {
 }
 
 impl<E: Driven> Node<E> {
+    /// Withdraws the claims whose fencing fails, if another node can try.
+    pub(super) fn withdraw_unfenced_claims(&mut self) {
+        for id in self.fencing.poll_withdrawals(&self.engine, &self.config).iter() {
+            self.call(Call::FenceFailed(id, self.fencing.time_to_fail(id)));
+            self.tell_ready(id);
+        }
+    }
+
     /// Returns the standings of the other living servers for a group, as far as they are known.
     #[must_use]
     pub fn standings_of_others(&self, id: GroupId) -> Vec<(NodeId, Standing)> {
@@ -89,7 +89,6 @@ impl<E: Driven> Node<E> {
         let (lost, is_damped) = (checks.lost_weight(), self.is_damped(id) || self.awaits_disk(id));
         match self.better_node(id, (self.me(), lost), &self.standings_of_others(id)) {
             _ if !checks.is_ready() && !is_damped => Some(Unready::Checks),
-            #[cfg(feature = "__internal")]
             Some((_, theirs)) if theirs == lost => {
                 self.avoided(id, self.me()).iter().next().map(Unready::Avoids)
             }
@@ -190,7 +189,6 @@ impl<E: Driven> Node<E> {
 
     /// Counts it if this server hands a group over because of its checks.
     pub(super) fn count_move(&mut self, id: GroupId, role: Role, reason: Reason) {
-        #[cfg(feature = "__internal")]
         if matches!(self.why_unready(id), Some(Unready::Avoids(_))) {
             return;
         }
@@ -273,7 +271,6 @@ impl<E: Driven> Node<E> {
     pub(super) fn weigh(&mut self, id: GroupId) {
         if self.group(id).is_some_and(Group::has_standing) {
             self.check_replicas(id);
-            #[cfg(feature = "__internal")]
             self.check_services(id);
             self.note_shared_failure(id);
             self.tell_ready(id);

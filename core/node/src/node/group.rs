@@ -30,7 +30,6 @@ pub struct Group {
     pub(super) is_ours: bool,
     pub(super) lifecycle: Lifecycle,
     pub(super) services: Vec<Service>,
-    #[cfg(feature = "__internal")]
     pub(super) everywhere: crate::everywhere::Everywhere,
     pub(super) failures: Failures,
     pub(super) checks: Checks,
@@ -77,7 +76,6 @@ impl Default for Group {
             is_ours: false,
             lifecycle: Lifecycle::new(&[], false),
             services: Vec::new(),
-            #[cfg(feature = "__internal")]
             everywhere: Default::default(),
             checks: Checks::default(),
             actions: Actions::default(),
@@ -261,7 +259,6 @@ impl Group {
             self.failures.poll_timeout(),
             self.checks.poll_timeout(),
             self.strays.due,
-            #[cfg(feature = "__internal")]
             self.everywhere.poll_timeout(),
             self.replica.as_ref().and_then(|replica| replica.wake),
         ];

@@ -340,7 +340,6 @@ impl<E: Driven> Node<E> {
         let entries = self.rehearsing.schedule.entries.iter();
         let contexts = entries.map(|entry| self.context(&entry.test)).collect();
         let orders: Vec<Order> = self.rehearsing.schedule.poll(contexts, self.now);
-        #[cfg(feature = "__internal")]
         orders.into_iter().for_each(|order| self.out.push(crate::effect::Effect::Test(order)));
     }
 
@@ -392,7 +391,6 @@ impl<E: Driven> Node<E> {
         if is_news || own.repeat.is_none_or(|due| now.has_reached(due)) {
             own.repeat = Some(now.next_tick(if is_news { REVIEW } else { REPEAT }));
             own.pages.clone_from(&pages);
-            #[cfg(feature = "__internal")]
             for page in pages.into_iter().filter(|_| self.engine.has_network()) {
                 self.out.push(crate::effect::Effect::Note(crate::effect::Note::Evidence(page)));
             }

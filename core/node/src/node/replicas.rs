@@ -73,7 +73,6 @@ impl<E: Driven> Node<E> {
         }
         self.heed_holder(id);
         self.tend_proof(id);
-        #[cfg(feature = "__internal")]
         self.checkpoint_before_offer(id);
         self.begin_task(id);
         self.lead(id);
@@ -235,7 +234,6 @@ impl<E: Driven> Node<E> {
             (it.name, it.is_strict) = (config.floor?, config.is_synchronous);
             (it.right, it.successors) = (self.right(id).unwrap_or_default(), self.successors(id));
             it.unproved = it.successors.iter().filter(|it| self.is_unproved(id, *it)).collect();
-            #[cfg(feature = "__internal")]
             if self.lacks_checkpoint(id) {
                 it.unproved = it.successors;
             }

@@ -1,8 +1,8 @@
 //! A restart in place that an operator orders. In its pause the host activates changed services.
 
-use lifesign_core::group::GroupId;
-#[cfg(feature = "__internal")]
-use lifesign_core::{group::Role, node::NodeId, time::Instant};
+use lifesign_core::group::{GroupId, Role};
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Instant;
 
 use super::Node;
 use crate::engine::Driven;

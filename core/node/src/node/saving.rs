@@ -54,7 +54,6 @@ impl Saving {
                 Save::Tokens(_) => Alert::TokensUnsaved,
                 Save::Record(_) => Alert::RecordUnsaved,
                 Save::AdminState(_) => Alert::AdminStateUnsaved,
-                #[cfg(feature = "__internal")]
                 Save::Standby(..) => Alert::AdminStateUnsaved,
                 Save::TestedLines(_) => Alert::LinesUnsaved,
                 Save::Floors(_) => Alert::FloorsUnsaved,
@@ -127,7 +126,6 @@ impl<E: Driven> Node<E> {
         let standby = self.standby();
         if core::mem::replace(&mut self.saving.standby, standby) != standby {
             self.rehearsing.is_touched = true;
-            #[cfg(feature = "__internal")]
             self.save(Save::Standby(standby.0, standby.1));
         }
     }
@@ -154,7 +152,7 @@ impl<E: Driven> Node<E> {
     }
 }
 
-#[cfg(all(test, feature = "__internal"))]
+#[cfg(test)]
 mod tests {
     use super::*;
 

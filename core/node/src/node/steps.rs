@@ -212,7 +212,6 @@ impl<E: Driven> Node<E> {
     pub(super) fn forgive(&mut self, id: GroupId) {
         if let Some(group) = self.groups.get_mut(id.index()) {
             group.failures.clear();
-            #[cfg(feature = "__internal")]
             group.everywhere.forgive();
             group.rehearsal.has_failed_start &= group.config.with.is_none();
             if group.rehearsal.filtered.take().is_some() {

@@ -269,7 +269,6 @@ impl<E: Driven> Node<E> {
     fn handle_timeouts(&mut self) {
         self.call(Call::Timeout);
         self.retry_saving();
-        #[cfg(feature = "__internal")]
         self.resume_leave();
         for id in self.ids() {
             self.force_stop(id);
@@ -314,7 +313,6 @@ impl<E: Driven> Node<E> {
         self.ids().for_each(|id| self.tell_report(id));
         self.tell_standings();
         for id in self.ids() {
-            #[cfg(feature = "__internal")]
             self.tend_everywhere(id);
             self.sweep(id);
             self.forget_causes(id);
@@ -339,7 +337,6 @@ impl<E: Driven> Node<E> {
         } else if self.ids().any(|id| self.needs_fencing(id)) {
             return Some(Effect::Exit(Exit::Unkillable));
         }
-        #[cfg(feature = "__internal")]
         if self.needs_new_executor() {
             return Some(Effect::Exit(Exit::ExecutorGone));
         }
@@ -365,7 +362,6 @@ impl<E: Driven> Node<E> {
     }
 
     fn tend_fencing(&mut self) {
-        #[cfg(feature = "__internal")]
         self.withdraw_unfenced_claims();
         self.tend_unfencing();
         self.look_at_pair();

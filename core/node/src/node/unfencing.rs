@@ -76,7 +76,6 @@ impl<E: Driven> Node<E> {
         self.config.fences.get(server.index()).map_or(&[], |it| &it.storage)
     }
 
-    #[cfg(feature = "__internal")]
     pub(super) fn tell_storage_fences(&mut self) {
         let are_used = !self.storage_fences(self.me()).is_empty();
         if are_used != self.engine.has_storage_fences() {

@@ -28,7 +28,7 @@ pub enum Task {
     /// The promoted one is asked whether another replica has all that was written until now.
     CaughtUp,
     /// It is stopped, and gives its data up for a new copy.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Discard,
 }
 
@@ -47,7 +47,6 @@ impl Task {
             Self::Copy => "copy",
             Self::WaitFor => "wait_for",
             Self::CaughtUp => "caught_up",
-            #[cfg(feature = "__internal")]
             Self::Discard => "discard",
         }
     }
@@ -58,7 +57,6 @@ impl Task {
         match self {
             Self::Monitor | Self::Score | Self::Copy | Self::CaughtUp => Action::Monitor,
             Self::Start | Self::Follow | Self::WaitFor => Action::Start,
-            #[cfg(feature = "__internal")]
             Self::Discard => Action::Start,
             Self::Stop | Self::Demote | Self::Kill => Action::Stop,
         }

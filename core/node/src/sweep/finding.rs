@@ -14,7 +14,7 @@ pub enum Finding {
     Mute,
     /// Nothing says that it runs, but nothing proves that it does not: its monitor fails, or the
     /// program of a command is missing.
-    #[cfg(feature = "__internal")]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
     Doubtful,
 }
 
@@ -22,9 +22,7 @@ impl Finding {
     /// Returns what it counts as for a service that is known to have run, or for another one.
     pub(crate) const fn without_doubt(self, has_run: bool) -> Self {
         match self {
-            #[cfg(feature = "__internal")]
             Self::Doubtful if has_run => Self::Unknown,
-            #[cfg(feature = "__internal")]
             Self::Doubtful => Self::Down,
             _ => self,
         }

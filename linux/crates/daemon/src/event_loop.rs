@@ -194,7 +194,7 @@ impl Daemon {
         if ready.has(Source::Routing) {
             self.groups.gateway.handle_readable(now);
         }
-        let is_due = self.jobs.poll_timeout(now).is_some() || !self.groups.are_records_saved();
+        let is_due = self.jobs.poll_timeout(now).is_some() || !self.groups.started.are_saved();
         if ready.has(Source::Executor) || is_due {
             self.handle_jobs();
         }

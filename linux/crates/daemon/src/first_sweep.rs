@@ -1,5 +1,5 @@
-//! The commands of the [first sweep](lifesign_node::first_sweep). Nothing is held yet and no frame
-//! was sent, so the decision thread may wait for them.
+//! Has the executor carry out the first [`Sweeps`]. Nothing is held yet and no frame was sent, so
+//! the decision thread may wait for them.
 
 use std::os::fd::AsFd;
 
@@ -7,27 +7,19 @@ use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::Config;
-use lifesign_host::process::agent;
+use lifesign_host::process::commands::End;
 use lifesign_host::process::executor::message::Reply;
-use lifesign_host::state::started::Terms;
+use lifesign_host::process::leftovers::Leftover;
+use lifesign_host::process::sweeps::{Order, Report, Sweeps};
 use lifesign_node::config::Config as NodeConfig;
-use lifesign_node::effect::ServiceCommand;
-use lifesign_node::first_sweep::{FirstSweep, Swept};
-use lifesign_node::sweep::Finding;
+use lifesign_node::first_sweep::Swept;
 use lifesign_os::clock;
 use lifesign_os::log::{Level, Logger};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use super::jobs::{Job, Jobs, Work};
-use super::leftovers::Leftover;
 use super::stop_time::longest_end;
-use super::{commands, wording};
-
-/// The sweep of one group with its followers.
-struct Part {
-    sweep: FirstSweep,
-    running: Option<ServiceCommand>,
-}
+use super::wording;
 
 /// Asks every service and stops what runs, the groups side by side. This server has used tokens
 /// up to `reserved`, and its record still has the services that are `left`.
@@ -42,40 +34,34 @@ pub(super) fn sweep(
     logger: &Logger,
 ) -> Result<Swept, String> {
     let name = |group: GroupId, service| settings.service_name(group, service);
-    let mut sweep = FirstSweep::new(config, me, reserved);
-    let part = |sweep| Part { sweep, running: None };
-    let mut parts: Vec<Part> = sweep.divided().into_iter().map(part).collect();
-    left.iter().for_each(|leftover| sweep.add_stuck(leftover.group, leftover.service));
-    let handle = |part: &mut Part, command: ServiceCommand, finding| {
-        if let Some(fate) = part.sweep.handle(finding) {
+    let mut sweeps = Sweeps::new(config, me, reserved, left);
+    let handle = |sweeps: &mut Sweeps, part, end: Option<End<'_>>| {
+        if let Some(Report { command, fate }) = sweeps.handle(part, end, settings) {
             let text = wording::swept(&name(command.group, command.service), fate);
             logger.write(Level::Warning, format_args!("{text}"));
         }
     };
     loop {
-        for (index, part) in parts.iter_mut().enumerate() {
-            while part.running.is_none()
-                && let Some(command) = part.sweep.poll_command(clock::now())
+        while let Some(Order { part, run }) = sweeps.poll_order(settings, clock::now()) {
+            if run
+                .is_none_or(|run| jobs.submit_work(Job::FirstSweep(part), Work::Run(run)).is_err())
             {
-                part.running = begin(Job::FirstSweep(index), command, (settings, me), jobs);
-                if part.running.is_none() {
-                    handle(part, command, Finding::Unknown);
-                }
+                handle(&mut sweeps, part, None);
             }
         }
-        if parts.iter().all(|part| part.running.is_none()) {
+        let waiting = sweeps.waiting();
+        if waiting.is_empty() {
             break;
         }
-        let ended = next_end(jobs);
-        for (index, part) in parts.iter_mut().enumerate() {
-            let is_ended = ended.as_ref().is_none_or(|(job, _)| *job == Job::FirstSweep(index));
-            if let Some(command) = part.running.take_if(|_| is_ended) {
-                handle(part, command, finding(command, ended.as_ref().map(|it| &it.1), settings));
+        match next_end(jobs) {
+            Some((Job::FirstSweep(part), Reply::Done { outcome, output, .. })) => {
+                handle(&mut sweeps, part, Some((&outcome, &output)));
             }
+            Some(_) => {}
+            None => waiting.into_iter().for_each(|part| handle(&mut sweeps, part, None)),
         }
     }
-    parts.into_iter().for_each(|part| sweep.join(part.sweep));
-    sweep.finish().map_err(|(group, service)| {
+    sweeps.finish().map_err(|(group, service)| {
         format!(
             "{} may be running here and cannot be stopped: stop it by hand, or fix its agent, and \
              start lifesign again",
@@ -90,19 +76,6 @@ pub(super) fn longest(settings: &Config) -> Duration {
     services.fold(longest_end(settings), |sum, service| sum + service.monitor_limit)
 }
 
-/// Hands a command to the executor, which ends it at its timeout. Returns it if that was possible.
-fn begin(
-    job: Job,
-    command: ServiceCommand,
-    (settings, me): (&Config, NodeId),
-    jobs: &mut Jobs,
-) -> Option<ServiceCommand> {
-    let group = settings.groups.get(command.group.index())?;
-    let (service, node) = (group.services.get(command.service)?, settings.name_of(me));
-    let program = commands::of_service(service, command, Token(0), &Terms::of(group), &node)?;
-    jobs.submit_work(job, Work::Run(program)).ok().map(|()| command)
-}
-
 /// Waits until a job ends, or the executor does.
 fn next_end(jobs: &mut Jobs) -> Option<(Job, Reply)> {
     loop {
@@ -112,15 +85,5 @@ fn next_end(jobs: &mut Jobs) -> Option<(Job, Reply)> {
         }
         let timeout = jobs.poll_timeout(clock::now()).map_or(PollTimeout::NONE, |_| 1u8.into());
         let _events = poll(&mut [PollFd::new(jobs.as_fd(), PollFlags::POLLIN)], timeout);
-    }
-}
-
-fn finding(command: ServiceCommand, reply: Option<&Reply>, settings: &Config) -> Finding {
-    let group = settings.groups.get(command.group.index());
-    match (group.and_then(|group| group.services.get(command.service)), reply) {
-        (Some(service), Some(Reply::Done { outcome, output, .. })) => {
-            agent::finding(service, command.action, (outcome, output))
-        }
-        _ => Finding::Unknown,
     }
 }

@@ -5,7 +5,6 @@ mod interfaces;
 mod leases;
 mod moves;
 mod reconfiguration;
-mod record;
 mod routing;
 mod takeovers;
 mod timeline;
@@ -14,6 +13,7 @@ use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::LinkId;
 use lifesign_core::time::Instant;
+use lifesign_host::process::started_services::StartedServices;
 use lifesign_host::process::supervisor::Supervisor;
 use lifesign_host::state::started::Record;
 use lifesign_net::gateway::Gateway;
@@ -23,11 +23,10 @@ use lifesign_node::witness_keys::Room;
 
 pub(crate) use self::interfaces::creates_interface;
 use self::moves::Moves;
-use self::record::GroupRecord;
-pub(crate) use self::record::HeldStart;
 use self::routing::RoutingState;
 use self::timeline::Timeline;
 use super::alert::Alert;
+use super::jobs::Jobs;
 use super::node::Node;
 
 /// The groups, with what holds them up and what outlives the daemon.
@@ -38,6 +37,7 @@ pub(super) struct Groups {
     pub(super) supervisor: Supervisor,
     pub(super) timeline: Timeline,
     pub(super) record: Record,
+    pub(super) started: StartedServices,
     /// By their numbers, up to the last that was ever in use.
     all: Vec<Group>,
     /// The interfaces that are gone or cannot be used, each with what is said of it.
@@ -51,8 +51,6 @@ pub(super) struct Groups {
 /// One group on this node.
 #[derive(Debug, Default)]
 struct Group {
-    record: GroupRecord,
-    supervision: Supervision,
     /// How it has come to this node.
     moves: Moves,
     /// The adapters of its addresses that have no carrier.
@@ -80,6 +78,7 @@ impl Groups {
             supervisor,
             timeline,
             record,
+            started: StartedServices::default(),
             all,
             lost,
             changing,
@@ -95,15 +94,27 @@ impl Groups {
     /// Tells the supervisor and the record what is up of a group.
     pub(super) fn supervise(&mut self, id: GroupId, supervision: Supervision, node: &mut Node) {
         let Some(group) = self.all.get_mut(id.index()) else { return };
-        group.supervision = supervision;
         if supervision.token.is_none() {
             group.awaiting_since = None;
             self.supervisor.set_end(id, None);
         }
-        self.revise_record(id, &node.settings);
+        self.started.supervise(id, supervision, &node.settings);
+        self.tell_started();
         let is_told = self.supervisor.set_missing(id, supervision.missing)
             && self.supervisor.set_up(id, supervision.token);
         self.note_told(is_told, node);
+    }
+
+    /// Tells the supervisor what has changed of the started services.
+    pub(super) fn tell_started(&mut self) {
+        while let Some(change) = self.started.poll_change() {
+            self.supervisor.change(change);
+        }
+    }
+
+    /// Has the executor write what has changed of them.
+    pub(super) fn save_records(&mut self, jobs: &mut Jobs, now: Instant) {
+        self.started.save(now, |id, started| jobs.submit_record(&self.record, id, started).is_ok());
     }
 
     /// Leaves with the supervisor what it says when this process is dead.
@@ -130,7 +141,7 @@ impl Groups {
         if std::mem::take(&mut self.is_unsupervised) {
             self.leave_farewells(node);
             for id in self.ids().iter() {
-                self.supervise(id, self.all[id.index()].supervision, node);
+                self.supervise(id, self.started.supervision(id), node);
             }
         }
         if !self.is_unsupervised {

@@ -17,10 +17,9 @@ use lifesign_os::clock;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::order::Order;
+pub(super) use lifesign_host::node_config::RETRY;
 
-/// How long something that failed waits until it is tried again.
-pub(super) const RETRY: Duration = Duration::from_millis(500);
+use crate::order::Order;
 
 /// How soon an executor without room is tried again.
 const BUSY: Duration = Duration::from_millis(1);

@@ -42,7 +42,7 @@ impl Daemon {
         };
         self.save_history();
         self.await_jobs(LAST_DELIVERIES, |daemon| {
-            daemon.jobs.find(is_record).is_none() && daemon.groups.are_records_saved()
+            daemon.jobs.find(is_record).is_none() && daemon.groups.started.are_saved()
         });
         let now = clock::now();
         self.tell_watchers(now);

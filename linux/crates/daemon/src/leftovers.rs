@@ -4,12 +4,12 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_host::config::Config;
 use lifesign_host::process::executor::Executor;
-use lifesign_host::process::teardown::{self, Unstopped};
-use lifesign_host::state::started::{Found, Record, RecordError, Signpost, Terms};
+use lifesign_host::process::leftovers::{self, Leftover};
+use lifesign_host::process::teardown::{self, stops::Unstopped};
+use lifesign_host::state::started::{Found, Record, RecordError, Signpost};
 use lifesign_os::log::{Level, Logger};
 use lifesign_os::service_manager::Notifier;
 
@@ -41,12 +41,6 @@ pub(super) struct Tools<'a> {
     pub(super) manager: Option<&'a mut Notifier>,
 }
 
-/// A service of the configuration that has no guard, and has not stopped.
-pub(super) struct Leftover {
-    pub(super) group: GroupId,
-    pub(super) service: usize,
-}
-
 /// Stops all that the `record` has, also where it was before.
 pub(super) fn stop(
     record: &Record,
@@ -62,20 +56,17 @@ pub(super) fn stop(
     Ok(left)
 }
 
-/// `settings` may know a better way to stop the same program.
 fn stop_recorded(
     record: &Record,
     (settings, me): (&Config, NodeId),
     Tools { executor, logger, manager }: &mut Tools<'_>,
 ) -> Result<Vec<Leftover>, Unproved> {
-    let Found { mut groups, error, had_earlier_boot } = record.load();
+    let Found { groups, error, had_earlier_boot } = record.load();
     if had_earlier_boot {
         logger.write(Level::Info, format_args!("dropped the started services of an earlier boot"));
     }
-    for started in groups.iter_mut().filter(|started| !started.services.is_empty()) {
-        settings.groups.iter().for_each(|group| started.take_up(group));
-        let present = settings.groups.iter().find(|group| group.name == started.terms.name);
-        started.terms.is_guarded |= present.is_some_and(|group| Terms::of(group).is_guarded);
+    let groups = leftovers::to_stop(groups, settings);
+    for started in groups.iter().filter(|started| !started.services.is_empty()) {
         let name = &started.terms.name;
         logger
             .write(Level::Warning, format_args!("stops {name}, which an earlier run has started"));
@@ -83,19 +74,17 @@ fn stop_recorded(
     if let Some(manager) = manager.as_mut().filter(|_| !groups.is_empty()) {
         manager.extend(teardown::longest(&groups));
     }
-    let mut unstopped = teardown::stop_all(&groups, &settings.name_of(me), executor, Some(record));
-    unstopped.sort_by_key(|service| service.group.terms.is_guarded);
-    let mut left = Vec::new();
-    for Unstopped { index, group, service } in unstopped {
-        left.extend(settings.groups().find_map(|(id, present)| {
-            let at = present.services.iter().position(|other| other.name == service.name)?;
-            (present.name == group.terms.name).then_some(Leftover { group: id, service: at })
-        }));
-        let service = format!("{}/{}", group.terms.name, service.name);
-        if group.terms.is_guarded {
-            return Err(Unproved::Unstopped { service, file: record.path(index) });
-        }
-        logger.write(Level::Warning, format_args!("could not stop {service}"));
+    let stops = teardown::stop_all(groups, &settings.name_of(me), executor, Some(record));
+    let unstopped = stops.unstopped();
+    let name = |Unstopped { group, service, .. }: &Unstopped<'_>| {
+        format!("{}/{}", group.terms.name, service.name)
+    };
+    for service in unstopped.iter().filter(|service| !service.group.terms.is_guarded) {
+        logger.write(Level::Warning, format_args!("could not stop {}", name(service)));
     }
+    let left = leftovers::judge(&unstopped, settings).map_err(|guarded| Unproved::Unstopped {
+        service: name(guarded),
+        file: record.path(guarded.index),
+    })?;
     error.map(Unproved::Unread).map_or(Ok(left), Err)
 }

@@ -8,7 +8,7 @@
 //!
 //! | part | what it owns |
 //! |---|---|
-//! | `Node` | what decides, the settings, the quorum disk, and the journal of what people are told |
+//! | `Node` | what decides, the settings, the quorum disk, and the journal of alerts |
 //! | `Jobs` | the executor, and what each of its jobs is for |
 //! | `Disk` | the files that outlive the daemon |
 //! | `Agreement`, `Reload` | the settings on which the servers agree, and the file that was read |
@@ -20,9 +20,9 @@
 //! | `Companions` | client programs, clients' connections, the watchdog, the service manager |
 //! | `WakeUps` | the epoll set, the timer and the signals |
 //!
-//! `event_loop` carries out the node's effects. `node_config` and `commands` translate between its
-//! numbers and the settings, and `wording` says what it has found. `startup` makes the parts,
-//! `reload` has them go on with changed settings, and `leaving` ends them once the node has left.
+//! `event_loop` carries out the node's effects. `wording` says what it has found. `startup` makes
+//! the parts, `reload` has them go on with changed settings, and `leaving` ends them once the node
+//! has left.
 #![cfg(any(test, feature = "__internal"))]
 #![allow(
     missing_docs,
@@ -36,12 +36,10 @@
 mod alert;
 mod apply;
 mod clean;
-mod commands;
 mod companions;
 mod config_transfer;
 mod disk;
 mod event_loop;
-mod everywhere;
 mod exchange;
 mod files;
 mod first_sweep;
@@ -58,7 +56,6 @@ mod loading;
 mod namesakes;
 mod news;
 mod node;
-mod node_config;
 mod notes;
 mod operators;
 pub mod options;

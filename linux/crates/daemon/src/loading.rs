@@ -15,6 +15,7 @@ use lifesign_host::agreement::Loaded;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::config::witness_names::WitnessName;
 use lifesign_host::config::{Config, key};
+use lifesign_host::node_config::fingerprint;
 use lifesign_host::precondition;
 use lifesign_host::process::agent::inspect::Lack;
 use lifesign_host::process::agent::{Places, unit};
@@ -31,7 +32,6 @@ use nix::unistd::{AccessFlags, access};
 
 use super::companions::clients::find_users;
 use super::link_trial::LinkTrial;
-use super::node_config::fingerprint;
 use super::options::{self, Options, StartError, line, refused};
 use super::stop_time::longest_end;
 use super::wording::conditions;

@@ -1,10 +1,11 @@
 //! This node, as every part of the daemon knows it.
 
-use lifesign_core::group::{GroupId, GroupSet};
+use lifesign_core::group::GroupSet;
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::time::Instant;
 use lifesign_host::config::Config;
-use lifesign_host::config::action::Action;
+use lifesign_host::node_config::{everywhere_fingerprint, fingerprint};
+use lifesign_host::process::everywhere::Everywhere;
 use lifesign_host::state::recording::Recorded;
 use lifesign_node::config::Fingerprint;
 use lifesign_node::input::Input;
@@ -14,10 +15,8 @@ use lifesign_node::witness_keys::WitnessKeys;
 use lifesign_os::realtime::Obtained;
 
 use super::alert::Alert;
-use super::everywhere::Everywhere;
 use super::journal::Journal;
 use super::namesakes::Namesakes;
-use super::node_config::{action_fingerprint, everywhere_fingerprint, fingerprint};
 use super::quorum_disk::QuorumDisk;
 
 /// What every part works with: what decides, the settings that have the names for its numbers, and
@@ -65,12 +64,6 @@ impl Node {
     /// Returns the groups whose addresses are answered for.
     pub(super) fn answering(&self) -> GroupSet {
         self.core.groups_that(Lifecycle::has_addresses)
-    }
-
-    /// Returns the action of a group that the core knows by `mark`.
-    pub(super) fn action(&self, group: GroupId, mark: Fingerprint) -> Option<&Action> {
-        let group = self.settings.groups.get(group.index())?;
-        group.actions.iter().find(|action| action_fingerprint(action, &group.name) == mark)
     }
 
     /// Returns the name of this node.

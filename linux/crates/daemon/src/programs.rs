@@ -1,75 +1,84 @@
 //! The programs that the node has run, and what has come of all jobs, handed to who asked for them.
 
 use lifesign_core::group::GroupId;
-use lifesign_host::config::Service;
 use lifesign_host::config::health_check::Probe;
 use lifesign_host::process::agent::promotable::Task;
 use lifesign_host::process::agent::{Action, promotable};
+use lifesign_host::process::commands::{self, End, Here};
 use lifesign_host::process::executor::message::Reply;
+use lifesign_host::process::started_services::{Released, Unrecorded};
+use lifesign_host::state::recording::Recorded;
 use lifesign_node::effect::{self, JobId};
 use lifesign_node::input::{Input, Outcome, Said};
 use lifesign_node::rehearsal::condition::Kind;
 
 use super::alert::Alert;
-use super::commands::{self, End};
-use super::groups::HeldStart;
 use super::history_file;
-use super::jobs::Job;
+use super::jobs::{Job, Work};
 use super::loading::read_answer;
-use super::order::read_reply;
+use super::order::{Order, read_reply};
 use super::{Daemon, keepalived, wording};
 
 impl Daemon {
     /// Hands a job of the node to the executor.
     pub(super) fn run_program(&mut self, id: JobId, job: effect::Job) {
-        if let effect::Job::Service(command, _) = job
-            && matches!(command.action, Action::Look | Action::Start)
-        {
-            self.groups.record_start(command.group, command.service, &self.node.settings);
-            let is_held =
-                self.groups.hold(command.group, HeldStart { id, job, since: self.node.now });
-            self.groups.save_records(&mut self.jobs, self.node.now);
-            if is_held {
-                return;
-            }
+        let may_run = self.groups.started.admit(id, job, &self.node.settings, self.node.now);
+        self.groups.tell_started();
+        // The write of the record does not come before a stop.
+        if may_run {
+            self.submit_program(id, job);
         }
-        self.submit_program(id, job);
+        self.groups.save_records(&mut self.jobs, self.node.now);
     }
 
     /// Has what has changed recorded, and goes on with the starts that have waited for that.
     pub(super) fn tend_record(&mut self) {
         self.groups.save_records(&mut self.jobs, self.node.now);
-        while let Some((held, refusal)) = self.groups.poll_start(self.node.now) {
-            let (id, job) = (held.id, held.job_at(self.node.now));
-            match refusal.map(|why| format!("is not run, since it cannot be recorded: {why}")) {
-                Some(why) => self.end_job(id, job, Outcome::Missing, Said::new(why, String::new())),
-                None => self.submit_program(id, job),
-            }
+        while let Some(Released { id, job, refusal }) =
+            self.groups.started.poll_start(self.node.now)
+        {
+            let why = match refusal {
+                None => {
+                    self.submit_program(id, job);
+                    continue;
+                }
+                Some(Unrecorded::Failed(said)) => said,
+                Some(Unrecorded::Late(group)) => {
+                    format!("{} takes too long", self.groups.record.path(group.index()).display())
+                }
+            };
+            let why = format!("is not run, since it cannot be recorded: {why}");
+            self.end_job(id, job, Outcome::Missing, Said::new(why, String::new()));
         }
     }
 
     fn handle_recorded(&mut self, group: GroupId, reply: Reply) {
         let part = if let Reply::Worked { part, .. } = reply { part } else { Vec::new() };
         let result: Result<(), String> = read_reply(&part).flatten();
-        self.groups.handle_recorded(group, result.err(), &mut self.node);
+        self.groups.started.handle_saved(group, result.err(), self.node.now);
+        let text = self.groups.started.failure().map(|said| {
+            format!("started services cannot be recorded, so no guarded one starts: {said}")
+        });
+        self.node.set_alert(Alert::Unrecorded, text);
     }
 
     fn submit_program(&mut self, id: JobId, job: effect::Job) {
-        if let (effect::Job::Service(command, _), Some(service)) = (job, self.service_of(job))
-            && lifesign_host::process::agent::is_empty(service, command.action)
-        {
-            return self.end_job(id, job, Outcome::Good, Said::default());
-        }
-        let work = commands::work(job, self.service_of(job), &self.node);
-        let (outcome, said) = match work.map(|it| self.jobs.submit_work(Job::Node(id, job), it)) {
-            None => commands::without_command(job),
-            Some(Ok(())) => return wording::tell_begun(job, &mut self.node),
-            Some(Err(_)) => {
-                let why = "is not run: the executor accepts no command";
-                (Outcome::Refused, Said::new(why.to_owned(), String::new()))
+        let work = match commands::work(job, &self.here()) {
+            Some(commands::Work::Run(run)) => Work::Run(run),
+            Some(commands::Work::Try(attempt)) => Work::Order(Order::Try(attempt).to_bytes()),
+            Some(commands::Work::Nothing) => {
+                return self.end_job(id, job, Outcome::Good, Said::default());
+            }
+            None => {
+                let (outcome, said) = commands::without_command(job);
+                return self.end_job(id, job, outcome, said);
             }
         };
-        self.end_job(id, job, outcome, said);
+        if self.jobs.submit_work(Job::Node(id, job), work).is_ok() {
+            return wording::tell_begun(job, &mut self.node);
+        }
+        let why = "is not run: the executor accepts no command";
+        self.end_job(id, job, Outcome::Refused, Said::new(why.to_owned(), String::new()));
     }
 
     fn end_job(&mut self, id: JobId, job: effect::Job, outcome: Outcome, said: Said) {
@@ -78,7 +87,7 @@ impl Daemon {
     }
 
     pub(super) fn cancel_program(&mut self, id: JobId) {
-        if let Some(HeldStart { job, .. }) = self.groups.withdraw_start(id) {
+        if let Some(job) = self.groups.started.withdraw(id) {
             return self.end_job(
                 id,
                 job,
@@ -164,7 +173,7 @@ impl Daemon {
     }
 
     fn handle_program_ended(&mut self, id: JobId, job: effect::Job, end: End<'_>) {
-        let (outcome, said) = commands::judge(job, self.service_of(job), end, &self.node);
+        let (outcome, said) = commands::judge(job, end, &self.here());
         self.alert_degraded(job, end);
         self.alert_disk_path(job, end);
         self.end_job(id, job, outcome, said);
@@ -177,7 +186,7 @@ impl Daemon {
             effect::Job::Replica(group, Task::Monitor, _) => group,
             _ => return,
         };
-        let Some(service) = self.service_of(job).filter(|it| it.database().is_some()) else {
+        let Some(service) = self.here().service(job).filter(|it| it.database().is_some()) else {
             return;
         };
         let text = promotable::is_degraded(ended).then(|| {
@@ -194,8 +203,7 @@ impl Daemon {
     /// Has an alert from when the health check of a disk misses a path until it finds all.
     fn alert_disk_path(&mut self, job: effect::Job, (ended, output): End<'_>) {
         if let effect::Job::Check(group, at, _) = job
-            && let Some(Probe::Disk(disk)) =
-                commands::check(group, at, &self.node).map(|it| &it.probe)
+            && let Some(Probe::Disk(disk)) = self.here().check(group, at).map(|it| &it.probe)
             && (ended.is_success() || promotable::is_degraded(ended))
         {
             let text = output.lines().last().map(|said| format!("disk {disk}: {said}"));
@@ -204,18 +212,13 @@ impl Daemon {
         }
     }
 
-    /// Returns the service that a job is about.
-    fn service_of(&self, job: effect::Job) -> Option<&Service> {
-        let settings = &self.node.settings;
-        match job {
-            effect::Job::Service(it, _) | effect::Job::Sweep(it) => {
-                self.groups.service(it.group, it.service, settings)
-            }
-            effect::Job::Everywhere(it) => self.node.everywhere.service(it.program),
-            effect::Job::Replica(group, ..) | effect::Job::Checkpoint(group) => {
-                settings.groups.get(group.index())?.promotable()
-            }
-            _ => None,
+    fn here(&self) -> Here<'_, Recorded> {
+        Here {
+            settings: &self.node.settings,
+            id: self.node.id,
+            core: &self.node.core,
+            everywhere: &self.node.everywhere,
+            started: &self.groups.started,
         }
     }
 }

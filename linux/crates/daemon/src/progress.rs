@@ -3,15 +3,15 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::{Config, Service};
+use lifesign_host::process::commands::progress_file;
 use lifesign_host::process::output::plain;
 use lifesign_node::effect;
 use lifesign_node::replica::Task;
-use lifesign_os::persist::with_ending;
 
 use super::jobs::{Job, Jobs, Work};
 use crate::order::Order;
@@ -37,7 +37,7 @@ impl Progress {
             let (due, _) = self.0.entry(id).or_insert_with(|| (now + PERIOD, String::new()));
             if now.has_reached(*due) && jobs.find(|job| *job == Job::Progress(id)).is_none() {
                 *due = now + PERIOD;
-                let order = Order::Progress(path(settings, id)).to_bytes();
+                let order = Order::Progress(progress_file(settings, id)).to_bytes();
                 let _busy = jobs.submit_work(Job::Progress(id), Work::Order(order));
             }
         }
@@ -56,11 +56,6 @@ fn is_following(jobs: &Jobs, group: GroupId) -> bool {
         _ => false,
     };
     jobs.find(is_it).is_some()
-}
-
-/// Returns the file of a group. It is beside the control socket, where no copy fills the disk.
-pub(super) fn path(settings: &Config, group: GroupId) -> PathBuf {
-    with_ending(&settings.control, &format!(".progress{}", group.index()))
 }
 
 /// Returns the first line of the file, as the executor's work.

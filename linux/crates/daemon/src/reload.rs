@@ -12,17 +12,18 @@ use lifesign_host::agreement::{Agreement, Running, Unfit};
 use lifesign_host::config::change::{Needs, Waiting};
 use lifesign_host::config::hazard::hazards;
 use lifesign_host::config::{Config, Group};
+use lifesign_host::node_config;
 use lifesign_host::process::supervisor;
 use lifesign_host::state::recording::Recorded;
 use lifesign_node::input::Input;
 use lifesign_os::log::Level;
 
+use super::Daemon;
 use super::alert::Alert;
 use super::jobs::{Job, Work};
 use super::loading::read_outcome;
 use super::options::Options;
 use super::startup::overshoot_of;
-use super::{Daemon, node_config};
 use crate::order::{Intent, Order};
 
 impl Daemon {

@@ -10,8 +10,10 @@ use lifesign_host::agreement::{Agreement, Loaded, Outset, Unstartable};
 use lifesign_host::config::Config;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::config::witness_names::WitnessName;
+use lifesign_host::node_config;
 use lifesign_host::process::agent::Places;
 use lifesign_host::process::agent::inspect::Lack;
+use lifesign_host::process::everywhere::Everywhere;
 use lifesign_host::state::active_config::{AgreedFile, Memory};
 use lifesign_host::state::recording::writer::Writer;
 use lifesign_host::state::recording::{Recorded, Recorder};
@@ -44,7 +46,7 @@ use super::reachability::Reachability;
 use super::rehearsal::Rehearsal;
 use super::single_instance::SingleInstance;
 use super::wake_ups::{Ready, Source, WakeUps};
-use super::{Daemon, first_sweep, leftovers, node_config, preflight};
+use super::{Daemon, first_sweep, leftovers, preflight};
 
 /// Runs the daemon until it has left in good order.
 ///
@@ -229,7 +231,7 @@ fn run_node(
 ) -> Node {
     let scheduling = enter_real_time(core.engine(), &logger);
     let journal = Journal::new(logger, settings.name_of(id), settings.cluster.clone());
-    let mut everywhere = crate::everywhere::Everywhere::default();
+    let mut everywhere = Everywhere::default();
     everywhere.configure(&settings, |_| false);
     Node {
         journal,

@@ -56,7 +56,7 @@ fn names(settings: &Config, me: NodeId) -> Names {
 }
 
 /// What this server knows of the settings of the cluster.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Agreement {
     me: NodeId,
     name: String,

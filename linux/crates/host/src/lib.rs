@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`config`] | the configuration files, checked in full before anything is touched |
 //! | [`agreement`] | which configuration is active, decided without I/O |
+//! | [`node_config`] | what the node has to know of a configuration |
 //! | [`precondition`] | what the host needs for its groups, tested without a change |
 //! | [`state`] | what outlives the daemon, on disk |
 //! | [`process`] | processes beside the decision thread, and the programs that they run |
@@ -20,6 +21,7 @@
 
 pub mod agreement;
 pub mod config;
+pub mod node_config;
 pub mod precondition;
 pub mod process;
 pub mod state;

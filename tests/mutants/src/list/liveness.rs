@@ -384,7 +384,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "maintenance-moves-unguarded-data",
         "Storage without a written guard stays on its holder in maintenance too.",
         &[Change {
-            file: "linux/crates/daemon/src/node_config.rs",
+            file: "linux/crates/host/src/node_config.rs",
             find: "unguarded_service(group).is_some()",
             replace: "unguarded_service(group).is_some() && false",
         }],

@@ -223,7 +223,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "min-score-ignored",
         "The node gets `min_score`.",
         &[Change {
-            file: "linux/crates/daemon/src/node_config.rs",
+            file: "linux/crates/host/src/node_config.rs",
             find: "= replica.min_score;",
             replace: "= replica.min_score.min(0);",
         }],

@@ -190,8 +190,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "What a program beside the daemon has started ends with it.",
         &[Change {
             file: "linux/crates/host/src/process/executor/running.rs",
-            find: "if self.ends_all || !matches!(self.stage, Stage::Free { .. }) {",
-            replace: "if !matches!(self.stage, Stage::Free { .. }) {",
+            find: "if self.ends_all || self.ending.verdict().is_some() {",
+            replace: "if self.ending.verdict().is_some() {",
         }],
     ),
     caught(

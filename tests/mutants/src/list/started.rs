@@ -7,16 +7,16 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "record-unread",
         "A starting daemon stops what the record has, whatever the file says.",
         &[Change {
-            file: "linux/crates/daemon/src/leftovers.rs",
-            find: "teardown::stop_all(&groups,",
-            replace: "teardown::stop_all(&groups[..0],",
+            file: "linux/crates/host/src/process/leftovers.rs",
+            find: "    recorded\n}",
+            replace: "    recorded.split_off(recorded.len())\n}",
         }],
     ),
     caught(
         "guard-of-the-record-alone",
         "A guard that is set later covers a service that was started without it.",
         &[Change {
-            file: "linux/crates/daemon/src/leftovers.rs",
+            file: "linux/crates/host/src/process/leftovers.rs",
             find: "started.terms.is_guarded |= present",
             replace: "started.terms.is_guarded &= present",
         }],
@@ -34,9 +34,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "frame-beside-a-recorded-service",
         "No frame goes out while a recorded service of a guarded group may run.",
         &[Change {
-            file: "linux/crates/daemon/src/leftovers.rs",
-            find: "if group.terms.is_guarded {",
-            replace: "if false {",
+            file: "linux/crates/host/src/process/leftovers.rs",
+            find: "service.group.terms.is_guarded",
+            replace: "service.group.terms.is_guarded && false",
         }],
     ),
     caught(
@@ -52,9 +52,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "started-before-it-is-recorded",
         "A guarded service starts only once it is recorded.",
         &[Change {
-            file: "linux/crates/daemon/src/programs.rs",
-            find: "if is_held {",
-            replace: "if is_held && self.groups.withdraw_start(id).is_none() {",
+            file: "linux/crates/host/src/process/started_services.rs",
+            find: "&& !record.is_saved();",
+            replace: "&& false;",
         }],
     ),
     caught(
@@ -223,17 +223,17 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "watchdog-only-from-the-start",
         "A group that comes to need the watchdog gets it.",
         &[Change {
-            file: "linux/crates/daemon/src/companions/watchdog.rs",
+            file: "linux/crates/host/src/process/watchdog/feeder/decisions.rs",
             find: "let device = watchdog.device(me)?.to_owned();",
-            replace: "let device = watchdog.device(me)?.to_owned();\n    settings.groups.iter().find(|group| group.watchdog)?;",
+            replace: "let device = watchdog.device(me).filter(|_| is_needed(settings, me))?.to_owned();",
         }],
     ),
     caught(
         "stop-cancelled-with-its-daemon",
         "A stop outlasts the daemon that has begun it.",
         &[Change {
-            file: "linux/crates/host/src/process/executor/server.rs",
-            find: ".filter(|owned| !owned.attempt.is_stop())",
+            file: "linux/crates/host/src/process/executor/table.rs",
+            find: ".filter(|entry| !entry.is_stop())",
             replace: "",
         }],
     ),
@@ -241,9 +241,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stop-begun-twice",
         "The supervisor takes that stop over.",
         &[Change {
-            file: "linux/crates/host/src/process/executor/server.rs",
-            find: "owned.attempt.is_same_stop(&run)",
-            replace: "owned.attempt.is_same_stop(&run) && false",
+            file: "linux/crates/host/src/process/executor/table.rs",
+            find: "entry.is_same_stop(&run)",
+            replace: "entry.is_same_stop(&run) && false",
         }],
     ),
     caught(
@@ -277,7 +277,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "leftover-untold",
         "A daemon knows what it could not stop at its start.",
         &[Change {
-            file: "linux/crates/daemon/src/first_sweep.rs",
+            file: "linux/crates/host/src/process/sweeps.rs",
             find: "left.iter().for_each(",
             replace: "left.iter().take(0).for_each(",
         }],
@@ -313,9 +313,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "supervisor-gives-up-with-its-executor",
         "The supervisor replaces an executor that dies during the stops.",
         &[Change {
-            file: "linux/crates/host/src/process/supervisor.rs",
-            find: "attempts.next().is_none()",
-            replace: "attempts.next().is_some()",
+            file: "linux/crates/host/src/process/supervisor/cleanup.rs",
+            find: "self.attempts < ATTEMPTS",
+            replace: "self.attempts > ATTEMPTS",
         }],
     ),
     caught(
@@ -439,8 +439,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "wait-for-the-record-is-free",
         "The wait for the record counts towards the timeout of the start.",
         &[Change {
-            file: "linux/crates/daemon/src/groups/record.rs",
-            find: "command.elapsed + now.since(self.since)",
+            file: "linux/crates/host/src/process/started_services.rs",
+            find: "command.elapsed + now.since(since)",
             replace: "command.elapsed + now.since(now)",
         }],
     ),
@@ -448,9 +448,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "slow-record-fails-a-start",
         "A start waits for the record for as long as its timeout allows.",
         &[Change {
-            file: "linux/crates/daemon/src/groups/record.rs",
-            find: "Some(now.since(held.since)) < limit",
-            replace: "now.since(held.since) < RETRY && limit.is_some()",
+            file: "linux/crates/host/src/process/started_services.rs",
+            find: "Some(now.since(since)) < limit",
+            replace: "now.since(since) < RETRY && limit.is_some()",
         }],
     ),
     caught(

@@ -34,9 +34,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "watchdog-fed-after-the-end",
         "Nobody feeds a machine past its limit.",
         &[Change {
-            file: "linux/crates/host/src/process/watchdog/feeder/work.rs",
-            find: "        if over.is_none() {\n            device.feed()?;",
-            replace: "        if over.is_none() || limit.is_some() {\n            device.feed()?;",
+            file: "linux/crates/host/src/process/watchdog/feeder/decisions.rs",
+            find: "now.has_reached(limit.until)",
+            replace: "now.has_reached(limit.until) && false",
         }],
     ),
     caught(
@@ -61,9 +61,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "watchdog-disarmed-with-a-service-up",
         "A supervisor that cannot stop a service leaves the watchdog armed.",
         &[Change {
-            file: "linux/crates/host/src/process/supervisor.rs",
-            find: "groups.find(|group| group.watchdog)",
-            replace: "groups.find(|group| group.watchdog && false)",
+            file: "linux/crates/host/src/process/supervisor/cleanup.rs",
+            find: "|group| group.terms.watchdog",
+            replace: "|group| group.terms.watchdog && false",
         }],
     ),
     caught(

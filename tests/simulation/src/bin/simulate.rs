@@ -16,7 +16,7 @@ use lifesign_tests::trace::Trace;
 
 const HELP: &str = "\
 usage: simulate [SEED | PLAN-FILE] [--seeds N | --for DURATION] [--from SEED]
-                [--jobs N] [--profile NAME] [--to FILE]
+                [--jobs N] [--profile NAME] [--pairs] [--to FILE]
 
   SEED            play one seed and tell it, one event a line
   PLAN-FILE       the same for a kept plan
@@ -25,6 +25,8 @@ usage: simulate [SEED | PLAN-FILE] [--seeds N | --for DURATION] [--from SEED]
   --from SEED     the first of them (default 0); in decimal, or 0x in hexadecimal
   --jobs N        how many seeds are played side by side (default 1)
   --profile NAME  only this one: fast, standard, slow or serial
+  --pairs         go on with later seeds that add a pair of features, or of a feature and
+                  a fault, or an edit; it is a failure if a possible one is never played
   --to FILE       where a small plan of the first failure goes (default failed.toml)
 
 A line of a trace: milliseconds since the start, host, marks, what happened (* a fault).
@@ -35,7 +37,7 @@ There is a mark for each host, servers first and then witnesses, in a block for 
   e  stops it       !  could not stop it    z  its process does not run for a while
   S H O E Z  the same, and its kernel answers for the group
 A witness has the number of the server that it has promised the group to.
-Exit status: 0 good, 1 a promise was broken, 2 the command line is wrong.";
+Exit status: 0 good, 1 a promise was broken or a pair is missing, 2 the command line is wrong.";
 
 /// What is asked for.
 #[derive(Debug)]
@@ -53,6 +55,7 @@ struct Options {
     span: Option<Duration>,
     jobs: usize,
     profile: Option<Profile>,
+    completes_pairs: bool,
     to: PathBuf,
 }
 
@@ -92,6 +95,7 @@ fn parse(words: &[String]) -> Option<Options> {
         span: None,
         jobs: 1,
         profile: None,
+        completes_pairs: false,
         to: "failed.toml".into(),
     };
     let mut words = words.iter().map(String::as_str);
@@ -105,6 +109,7 @@ fn parse(words: &[String]) -> Option<Options> {
             }
             "--jobs" => options.jobs = usize::try_from(number(words.next()?)?).ok()?,
             "--profile" => options.profile = Some(Profile::named(words.next()?)?),
+            "--pairs" => options.completes_pairs = true,
             "--to" => options.to = words.next()?.into(),
             _ if word.starts_with("--") => return None,
             _ => {
@@ -156,6 +161,9 @@ fn tell(plan: &Plan) -> bool {
             println!("{line}");
         }
     });
+    if !report.told.is_empty() {
+        println!("the last notes of the world:{}", report.told);
+    }
     for verdict in &report.verdicts {
         println!("{}{verdict}", if verdict.is_fatal() { "BROKEN: " } else { "" });
     }
@@ -176,6 +184,7 @@ fn many(options: &Options) -> bool {
         until: options.span.map(|span| Instant::now() + span),
         jobs: options.jobs,
         profile: options.profile,
+        completes_pairs: options.completes_pairs,
     };
     let (tally, failure) = campaign.run(|tally| {
         eprintln!(
@@ -187,10 +196,9 @@ fn many(options: &Options) -> bool {
         );
     });
     print_tally(&tally, options);
-    failure.as_ref().is_none_or(|failure| {
-        print_failure(failure, &options.to);
-        false
-    })
+    println!("{}", tally.pairs);
+    failure.iter().for_each(|failure| print_failure(failure, &options.to));
+    failure.is_none() && (!options.completes_pairs || tally.pairs.are_complete())
 }
 
 fn print_tally(tally: &Tally, options: &Options) {

@@ -20,6 +20,13 @@ impl Fault {
             Self::CutNetworks => "cut-networks",
             Self::Heal => "heal",
             Self::Kill { .. } => "kill",
+            Self::KillDaemon { .. } => "kill-daemon",
+            Self::KillHelper { .. } => "kill-helper",
+            Self::StallHelper { .. } => "stall-helper",
+            Self::Edit { .. } => "edit",
+            Self::Replica { .. } => "replica",
+            Self::Storage { .. } => "storage",
+            Self::DiskPath { .. } => "disk-path",
             Self::Crash { .. } => "crash",
             Self::CrashIn { .. } => "crash-in",
             Self::Boot { .. } => "boot",
@@ -61,6 +68,13 @@ impl Fault {
     pub const fn host(&self) -> Option<u8> {
         match self {
             Self::Kill { host }
+            | Self::KillDaemon { host }
+            | Self::KillHelper { host, .. }
+            | Self::StallHelper { host, .. }
+            | Self::Edit { host, .. }
+            | Self::Replica { host, .. }
+            | Self::Storage { host, .. }
+            | Self::DiskPath { host, .. }
             | Self::Crash { host }
             | Self::CrashIn { host, .. }
             | Self::Boot { host }
@@ -121,6 +135,7 @@ impl Display for Fault {
     fn fmt(&self, to: &mut Formatter<'_>) -> Result {
         self.of_network(to)
             .or_else(|| self.of_host(to))
+            .or_else(|| self.of_server(to))
             .or_else(|| self.of_stranger(to))
             .unwrap_or(Ok(()))
     }
@@ -217,6 +232,27 @@ impl Fault {
                 write!(to, "{host} restarts with promises of {promise_ms} ms")
             }
             Self::Rekey { host, keys } => write!(to, "{host} is given the keys {keys:?}"),
+            _ => return None,
+        })
+    }
+
+    fn of_server(&self, to: &mut Formatter<'_>) -> Option<Result> {
+        Some(match self {
+            Self::KillDaemon { host } => write!(to, "the daemon of {host} is killed alone"),
+            Self::KillHelper { host, helper } => write!(to, "the {helper:?} of {host} is killed"),
+            Self::StallHelper { host, helper, span } => {
+                write!(to, "the {helper:?} of {host} stalls for {}", Span(*span))
+            }
+            Self::Replica { host, trouble } => write!(to, "the replica on {host}: {trouble:?}"),
+            Self::Storage { host, is_refused, delay } => {
+                write!(to, "storage fences on {host} take {delay} ticks; refused: {is_refused}")
+            }
+            Self::DiskPath { host, .. } => {
+                write!(to, "the way of {host} to the quorum disk changes")
+            }
+            Self::Edit { host, group, edit, delivery } => {
+                write!(to, "the file of {host} gets {edit:?} in group {group}, and is {delivery:?}")
+            }
             _ => return None,
         })
     }

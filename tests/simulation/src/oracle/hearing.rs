@@ -28,6 +28,8 @@ struct Frame {
 struct Sender {
     boot: u64,
     newest: u64,
+    /// When it has sent that.
+    sent: Micros,
     frames: Vec<Frame>,
 }
 
@@ -40,6 +42,8 @@ struct Heard {
     sent: Micros,
     /// When anything arrived last, 0 before the first.
     came: Micros,
+    /// When the newest frame did.
+    new_came: Micros,
     /// When a frame of an earlier start arrived last, 0 before the first.
     earlier_came: Micros,
     /// The newest number whose echo the other is told.
@@ -91,7 +95,10 @@ impl Hearing {
         let Some(sender) = self.senders.get_mut(from).filter(|it| it.boot == boot) else { return };
         sender.newest = sender.newest.max(sequence);
         let heard = &self.heard[from * self.members..][..self.members];
-        let echoes = heard.iter().map(|it| (it.boot, it.echoed));
+        // Who has not proved himself may be forgotten, so only the next frame surely echoes him.
+        let before = std::mem::replace(&mut sender.sent, at);
+        let is_echoed = |it: &Heard| it.alive.is_some() || it.new_came >= before;
+        let echoes = heard.iter().map(|it| (it.boot, if is_echoed(it) { it.echoed } else { 0 }));
         let slot = usize::try_from(sequence).unwrap_or(0) % KEPT;
         if let Some(frame) = sender.frames.get_mut(slot) {
             (frame.sequence, frame.at) = (sequence, at);
@@ -134,7 +141,7 @@ impl Hearing {
         // A copy, or what was overtaken, tells nothing new.
         let is_new = number > heard.newest;
         if is_new {
-            (heard.newest, heard.sent) = (number, frame.at);
+            (heard.newest, heard.sent, heard.new_came) = (number, frame.at, at);
         }
         // While an earlier start is heard, this one may be taken for a copy. Clocks may be slow.
         let is_suspect = heard.earlier_came > 0 && at - heard.earlier_came < self.dead * 9 / 8;

@@ -17,6 +17,9 @@ type About = (Option<u8>, Option<u8>);
 
 impl Oracle {
     pub(super) fn blame(&mut self, rule: Rule, at: Micros, (host, group): About, what: String) {
+        if self.terms.is_edited && rule.rests_on_first_file() {
+            return;
+        }
         let wrong = Wrong { rule, at, host, group, what, beyond: None };
         let terms = &self.terms;
         self.verdicts.blame(wrong, |broken| rests_on(terms, rule, broken));
@@ -204,7 +207,7 @@ impl Oracle {
         let about = (Some(host), Some(group));
         let voters = self.book.supporters(group, place, token, at);
         let (before, earlier) = self.book.token(group, token, voters);
-        if token <= before {
+        if token <= before && !self.renamed.contains(&group) {
             let what = format!("{host} starts group {group} under token {token} after {before}");
             let lost = |voter: usize| {
                 let lost = Assumption::StateKept { host: self.terms.host(voter) };

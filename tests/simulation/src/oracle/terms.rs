@@ -20,10 +20,21 @@ pub(super) const ROUNDING: Micros = 3;
 pub(super) struct Terms {
     pub(super) nodes: u8,
     pub(super) witnesses: u8,
-    /// Whether half of the servers is enough, because they fence the other half.
-    pub(super) is_fenced_pair: bool,
+    /// Whether half of the servers is enough: they fence the other half, or have a quorum disk,
+    /// whose votes the world judges.
+    pub(super) is_half_enough: bool,
     pub(super) groups: u8,
     pub(super) guard: Guard,
+    /// Whether that is `stop`, and the servers have no watchdog.
+    pub(super) is_unwatched: bool,
+    /// Whether a file has changed, so that these terms may be others by now.
+    pub(super) is_edited: bool,
+    /// Whether even the members may be others.
+    pub(super) has_other_members: bool,
+    /// Whether a fence only takes the shared disk from a server.
+    pub(super) has_storage_fences: bool,
+    /// Whether a quorum disk or the data of a database add to each outage.
+    pub(super) has_slow_failover: bool,
     /// R: the heartbeat.
     pub(super) heartbeat: Micros,
     /// The silence after which a peer is lost.
@@ -69,13 +80,18 @@ impl Terms {
         Self {
             nodes: setup.nodes,
             witnesses: setup.witnesses,
-            is_fenced_pair: setup.fence_delay_ms.is_some(),
+            is_half_enough: setup.fence_delay_ms.is_some() || setup.has_quorum_disk,
             groups: setup.groups,
             guard: setup.guard,
+            is_unwatched: has_to_stop && !setup.has_watchdog(),
+            is_edited: false,
+            has_other_members: false,
+            has_storage_fences: setup.storage_fence.is_some(),
+            has_slow_failover: setup.has_quorum_disk || setup.data.is_some(),
             heartbeat: setup.heartbeat_ms * 1000,
             dead: setup.dead_ms * 1000,
-            promise: setup.promise_ms * 1000,
-            stop: if has_to_stop { (setup.stop_ms + 2 * setup.watchdog_ms) * 1000 } else { 0 },
+            promise: setup.promise_for(setup.promise_ms) * 1000,
+            stop: if has_to_stop { setup.spent().as_micros() } else { 0 },
             error: setup.clock_error.into(),
             witness_error: setup.witness_error.into(),
             // Before a promotion, the other replicas are asked for their scores.
@@ -129,7 +145,7 @@ impl Terms {
         let servers = (1 << self.nodes) - 1;
         let (have, all) = (2 * (voters & servers).count_ones(), u32::from(self.nodes));
         let consent = 2 * (voters >> self.nodes).count_ones() > u32::from(self.witnesses);
-        have > all || (have == all && (self.is_fenced_pair || (self.witnesses > 0 && consent)))
+        have > all || (have == all && (self.is_half_enough || (self.witnesses > 0 && consent)))
     }
 
     /// Returns what is assumed of the rate of this host's clock, in millionths.

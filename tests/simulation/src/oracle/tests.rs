@@ -370,7 +370,7 @@ fn a_follower_may_thaw_beside_a_dead_leader_but_not_start() {
         let role = Role::Holding { token: Token(1), offered_until: None };
         story.see(Seen::Role { host, group: leader, role, reason: Reason::Started });
         story.see(Seen::Answers { host, group: leader, token: 1, until: ENDLESS });
-        let service = |runs| Seen::Service { host, group: 0, runs };
+        let service = |runs| Seen::Service { host, group: 0, program: 2, runs, is_guarded: true };
         story.hold(host, 1).see(service(true)).answers(host, 1, ENDLESS).pass(1);
         story.see(Seen::Silent { host, group: leader }).pass(1);
         story.see(Seen::Silent { host, group: 0 }).pass(1);

@@ -2,32 +2,49 @@
 
 use std::collections::BTreeSet;
 
-use lifesign_core::group::Guard;
-
 use super::{Oracle, Rule};
 use crate::world::Micros;
 
-/// The services that run, by group and server.
+/// A program on a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Instance {
+    pub(super) host: u8,
+    pub(super) group: u8,
+    pub(super) program: u8,
+}
+
+/// The programs that run.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Running(BTreeSet<(u8, u8)>);
+pub(super) struct Running(BTreeSet<Instance>);
 
 impl Running {
     pub(super) fn has(&self, host: u8, group: u8) -> bool {
-        self.0.contains(&(group, host))
+        self.0.iter().any(|instance| (instance.host, instance.group) == (host, group))
     }
 }
 
 impl Oracle {
-    pub(super) fn judge_service(&mut self, host: u8, group: u8, runs: bool, at: Micros) {
-        self.running.0.remove(&(group, host));
+    pub(super) fn judge_service(
+        &mut self,
+        instance: Instance,
+        runs: bool,
+        is_guarded: bool,
+        at: Micros,
+    ) {
+        let Instance { host, group, program } = instance;
+        self.running.0.remove(&instance);
         self.places.unfreeze(host, group);
-        if !runs || self.terms.guard == Guard::Address {
+        if !runs || (!is_guarded && !self.terms.is_edited) {
             return;
         }
-        if let Some((_, other)) = self.running.0.iter().find(|(of, _)| *of == group) {
-            let what = format!("the service of group {group} runs on {host} and on {other}");
+        let other = self.running.0.iter().find(|other| other.program % 16 == program % 16);
+        if let Some(other) = other.filter(|_| is_guarded) {
+            let what = format!(
+                "p{program} starts on {host} while p{} runs on {}",
+                other.program, other.host
+            );
             self.blame(Rule::RunsOnce, at, (Some(host), Some(group)), what);
         }
-        self.running.0.insert((group, host));
+        self.running.0.insert(instance);
     }
 }

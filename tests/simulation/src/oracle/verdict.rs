@@ -70,6 +70,46 @@ pub enum Rule {
     Recovers,
     /// A group is served in time if a node with a quorum could safely serve it.
     ServedIfSafe,
+    /// After a change each process has the plan of a fresh start, or the status says that it waits.
+    FreshPlan,
+    /// Whoever takes writes has every acknowledged one, or with asynchronous replicas all but those
+    /// of a bounded time.
+    WritesKept,
+    /// No server writes to a shared disk through a mount that is older than another's.
+    OneWriter,
+    /// A quorum disk supports one server for each group.
+    OneVote,
+    /// Each epoch has one configuration, in which each server has its own number.
+    OneConfiguration,
+}
+
+impl Rule {
+    /// Returns whether it is about the data of services.
+    pub(super) const fn is_of_data(self) -> bool {
+        matches!(self, Self::WritesKept | Self::OneWriter)
+    }
+
+    /// Returns whether it is judged by the numbers of the first file, which an edit may change.
+    pub(super) const fn rests_on_first_file(self) -> bool {
+        matches!(
+            self,
+            Self::Backed
+                | Self::PromiseKept
+                | Self::BootWait
+                | Self::SilentInTime
+                | Self::Converges
+                | Self::Ready
+                | Self::Settles
+                | Self::Together
+                | Self::Apart
+                | Self::Outage
+                | Self::Proof
+                | Self::ResetAsked
+                | Self::Disabled
+                | Self::Maintenance
+                | Self::TimeLeft
+        )
+    }
 }
 
 /// What a promise rests on.
@@ -90,9 +130,19 @@ pub enum Assumption {
         /// Whose lied.
         host: u8,
     },
+    /// On a server without a watchdog, lifesign runs and each stop succeeds within its timeout.
+    StopsInTime {
+        /// Where that is not certain.
+        host: u8,
+    },
     /// What is saved is there after a restart.
     StateKept {
         /// Whose was gone.
+        host: u8,
+    },
+    /// Two servers with a quorum disk have both saved their first meeting. The disk teaches nobody.
+    MeetingSaved {
+        /// Who has not.
         host: u8,
     },
     /// An operator who vouches for somebody's silence is right.
@@ -174,8 +224,27 @@ impl Verdicts {
 
 /// Returns whether a promise rests on an assumption.
 pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
-    let unless_fenced = terms.guard != Guard::Fence;
-    let rule = if rule == Rule::RunsOnce { Rule::OneHolder } else { rule };
+    // Virtual IPs and services are judged apart then, and a group may have any guard.
+    match (broken, rule) {
+        (Assumption::StateKept { .. }, Rule::WritesKept) => return true,
+        (Assumption::HonestAgent { .. }, Rule::OneWriter | Rule::WritesKept) => return true,
+        (Assumption::StateKept { .. }, _) => {}
+        (_, Rule::RunsOnce | Rule::WritesKept) if terms.is_edited => return true,
+        (Assumption::HonestAgent { .. } | Assumption::StopsInTime { .. }, Rule::OneHolder)
+            if terms.is_edited =>
+        {
+            return false;
+        }
+        _ => {}
+    }
+    always_rests_on(terms, rule, broken)
+}
+
+/// Returns the same, whatever data there is and whichever file is active.
+fn always_rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
+    let unless_fenced = terms.guard != Guard::Fence || terms.is_edited || terms.has_storage_fences;
+    let rule =
+        if matches!(rule, Rule::RunsOnce | Rule::WritesKept) { Rule::OneHolder } else { rule };
     match (broken, rule) {
         (Assumption::ClockRate { .. } | Assumption::ClocksGoOn { .. }, Rule::OneHolder) => {
             unless_fenced
@@ -214,9 +283,12 @@ pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
             Assumption::HonestAgent { .. },
             Rule::Converges | Rule::Ready | Rule::Outage | Rule::Together | Rule::Apart,
         ) => true,
+        (Assumption::StopsInTime { .. }, Rule::OneHolder | Rule::Backed | Rule::SilentInTime) => {
+            true
+        }
         (Assumption::TrueWord { .. }, Rule::OneHolder) => true,
         (
-            Assumption::SameSettings { .. },
+            Assumption::SameSettings { .. } | Assumption::MeetingSaved { .. },
             Rule::Converges | Rule::Ready | Rule::Outage | Rule::Settles,
         ) => true,
         _ => false,

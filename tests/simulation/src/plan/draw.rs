@@ -6,24 +6,44 @@ use lifesign_core::group::Guard;
 
 use super::Profile;
 use crate::coverage::KINDS;
-use crate::fault::{Fault, Keys, Manner, Order, Rubbish, Step};
+use crate::fault::{
+    Delivery, Edit, Fault, Helper, Key, Keys, Manner, Order, Rubbish, Step, Trouble,
+};
 use crate::random::Random;
 use crate::scene::{Holder, Scene, Taker};
-use crate::world::{Micros, Setup};
+use crate::world::{Micros, Setup, can_edit, can_write};
 
-/// Returns whether faults of this kind stay within what is assumed under `guard`.
-fn is_assumed(kind: &str, guard: Guard) -> bool {
+/// Returns whether faults of this kind stay within what is assumed of `setup`.
+fn is_assumed(kind: &str, setup: &Setup) -> bool {
     match kind {
         "lose-state" | "tear-state" | "reconfigure" | "lie-started" => false,
         // Whoever is fenced may stand still for as long as it likes.
-        "suspend" => guard == Guard::Fence,
-        "lie-stopped" => guard == Guard::Address,
+        "suspend" => setup.guard == Guard::Fence,
+        "lie-stopped" => setup.guard == Guard::Address,
+        "kill" | "pause" | "stall" | "freeze" | "stall-helper" | "kill-supervisor" | "hang"
+        | "fail-stop" | "slow" => setup.guard != Guard::Stop || setup.has_watchdog(),
         _ => true,
     }
 }
 
+/// Returns whether faults of this kind can happen in `setup`.
+pub(crate) fn is_possible(kind: &str, setup: &Setup) -> bool {
+    match kind {
+        "reset-stuck" | "reset-free" => setup.wiring.is_some() || setup.has_fence_agents,
+        "reconfigure" | "promises" => !setup.has_agreement,
+        // Serial lines carry no texts.
+        "edit" => setup.has_agreement && setup.links > 0,
+        "replica" | "reinit" => setup.data.is_some(),
+        "storage" => setup.storage_fence.is_some(),
+        "disk-path" => setup.has_quorum_disk,
+        "rekey" => setup.spare_witnesses == 0,
+        "kill-feeder" => setup.has_watchdog(),
+        _ => setup.wiring.is_some() || !LINES.contains(&kind),
+    }
+}
+
 /// Kinds for serial lines.
-const LINES: [&str; 10] = [
+const LINES: [&str; 9] = [
     "cut-networks",
     "swap-classes",
     "cut-line",
@@ -33,7 +53,6 @@ const LINES: [&str; 10] = [
     "bytes",
     "stranger",
     "replay-request",
-    "reset-stuck",
 ];
 
 /// When the next fault comes.
@@ -47,7 +66,7 @@ pub(super) enum Moment {
 
 /// Chooses faults.
 #[derive(Clone, Debug)]
-pub(super) struct Draw {
+pub(crate) struct Draw {
     random: Random,
     kinds: Vec<&'static str>,
     setup: Setup,
@@ -55,35 +74,97 @@ pub(super) struct Draw {
     is_beyond: bool,
     keys: BTreeMap<u8, Keys>,
     steps: u64,
+    /// What is played first, from the end, in a run that plays each of its kinds.
+    deck: Vec<Card>,
+    has_deck: bool,
+}
+
+/// A fault that is still to be made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Card {
+    Kind(&'static str),
+    Edit { group: u8, edit: Edit },
+}
+
+/// Returns whether an edit stays within what the world can judge.
+fn is_judged(edit: Edit, setup: &Setup) -> bool {
+    match edit {
+        // Its mounts are safe by the guard `fence` alone.
+        Edit::Guard(_) if setup.storage_fence.is_some() => false,
+        Edit::Guard(Guard::Fence) => setup.has_fence_agents || setup.guard == Guard::Fence,
+        Edit::RemoveNode => setup.wiring.is_none(),
+        _ => true,
+    }
 }
 
 impl Draw {
-    /// Draws what a seed is played with.
-    pub(super) fn new(seed: u64, profile: Option<Profile>) -> Self {
+    fn begin(seed: u64, profile: Option<Profile>) -> (Setup, Random) {
         // The world has the seed itself; what is drawn here must not depend on it.
         let mut random = Random::new(seed ^ 0x706c_616e);
         let drawn = Profile::draw(&mut random);
-        let setup = profile.unwrap_or(drawn).setup(&mut random);
+        (profile.unwrap_or(drawn).setup(&mut random), random)
+    }
+
+    /// Returns what the world of a seed is made of.
+    pub(crate) fn setup_of(seed: u64) -> Setup {
+        Self::begin(seed, None).0
+    }
+
+    /// Draws what a seed is played with.
+    pub(crate) fn new(seed: u64, profile: Option<Profile>) -> Self {
+        let (setup, mut random) = Self::begin(seed, profile);
         let is_beyond = random.chance(7);
         let percent = random.pick(&[0, 10, 25, 25, 50, 80]);
-        let fits = |kind: &&str| {
-            (is_beyond || is_assumed(kind, setup.guard))
-                && (setup.wiring.is_some()
-                    || !LINES.contains(kind)
-                    || (setup.has_fence_agents && *kind == "reset-stuck"))
-        };
+        let fits =
+            |kind: &&str| is_possible(kind, &setup) && (is_beyond || is_assumed(kind, &setup));
         let mut kinds: Vec<&'static str> = KINDS.into_iter().filter(fits).collect();
         kinds.retain(|kind| {
             // Who breaks something may also mend it.
             let mends = matches!(*kind, "mend" | "mend-line" | "boot") && percent > 0;
-            let beyond = is_beyond && !is_assumed(kind, setup.guard);
+            let beyond = is_beyond && !is_assumed(kind, &setup);
             mends || random.chance(if beyond { 50 } else { percent })
         });
+        // Edits are of many kinds, so they are drawn as often as several faults together.
+        if is_possible("edit", &setup) && random.chance(50) {
+            kinds.extend(vec!["edit"; kinds.len() / 3 + 1]);
+        }
         let steps = random.pick(&[4, 12, 30, 60]);
-        Self { random, kinds, setup, is_beyond, keys: BTreeMap::new(), steps }
+        let possible = KINDS.into_iter().filter(|kind| fits(kind)).collect();
+        let mut draw = Self {
+            random,
+            kinds,
+            setup,
+            is_beyond,
+            keys: BTreeMap::new(),
+            steps,
+            deck: Vec::new(),
+            has_deck: false,
+        };
+        if draw.random.chance(8) {
+            draw.shuffle(possible);
+        }
+        draw
     }
 
-    pub(super) const fn setup(&self) -> &Setup {
+    /// Has each of these kinds played once, among edits and with machines that boot again.
+    fn shuffle(&mut self, kinds: Vec<&'static str>) {
+        let edits = if kinds.contains(&"edit") { 12 } else { 0 };
+        let mut cards: Vec<Card> = kinds.into_iter().map(Card::Kind).collect();
+        cards.extend([Card::Kind("boot"); 10]);
+        cards.extend((0..edits).map(|_| self.any_edit()));
+        while !cards.is_empty() {
+            let at = usize::try_from(self.random.below(cards.len() as u64)).unwrap_or(0);
+            self.deck.push(cards.swap_remove(at));
+        }
+        (self.steps, self.has_deck) = (self.deck.len() as u64, true);
+    }
+
+    /// Returns what it is certain to play.
+    pub(crate) fn deck(&self) -> &[Card] {
+        &self.deck
+    }
+
+    pub(crate) const fn setup(&self) -> &Setup {
         &self.setup
     }
 
@@ -115,7 +196,7 @@ impl Draw {
     /// Returns a span that means something here, or nearly so.
     fn span(&mut self) -> Micros {
         let (setup, heartbeat) = (&self.setup, self.heartbeat());
-        let (dead, promise) = (setup.dead_ms * 1000, setup.promise_ms * 1000);
+        let (dead, promise) = (setup.dead_ms * 1000, setup.promise_for(setup.promise_ms) * 1000);
         let spans = [
             heartbeat,
             dead,
@@ -177,6 +258,11 @@ impl Draw {
         if host < 16 { host } else { scene.holder(0).unwrap_or(0) }
     }
 
+    /// Returns whether the end of a fault comes in its place. In a deck none does.
+    fn takes_back(&mut self, percent: u64) -> bool {
+        self.random.chance(percent) && !self.has_deck
+    }
+
     fn pick(&mut self) -> u32 {
         u32::try_from(self.random.bits() >> 32).unwrap_or(0)
     }
@@ -187,8 +273,15 @@ impl Draw {
 
     /// Chooses the next fault, if there is one.
     pub(super) fn fault(&mut self, scene: &Scene) -> Option<Fault> {
-        let kind = (!self.kinds.is_empty()).then(|| self.random.pick(&self.kinds))?;
-        Some(self.make(kind, scene))
+        let any = |draw: &mut Self| (!draw.kinds.is_empty()).then(|| draw.random.pick(&draw.kinds));
+        let card = match self.deck.pop().or_else(|| any(self).map(Card::Kind))? {
+            Card::Kind("edit") => self.any_edit(),
+            card => card,
+        };
+        Some(match card {
+            Card::Kind(kind) => self.make(kind, scene),
+            Card::Edit { group, edit } => self.deliver(group, edit, scene),
+        })
     }
 
     /// Makes a fault of this kind.
@@ -216,13 +309,17 @@ impl Draw {
             "replay" | "hold-back" | "reflect" | "flood" | "swap-classes" => {
                 self.attack(kind, scene)
             }
-            "hang" | "fail-start" | "fail-stop" | "lie-started" | "lie-stopped" | "slow" => {
-                self.agent(kind, scene)
-            }
+            "hang" | "fail-start" | "fail-stop" | "lie-started" | "lie-stopped" | "slow"
+            | "late" => self.agent(kind, scene),
             "standby" | "takeover" | "leave" | "failed" | "unable" | "unready" | "maintain"
-            | "resume" | "disable" | "enable" | "move" => self.order(kind, scene),
+            | "unwell" | "restart" | "reinit" | "resume" | "disable" | "enable" | "move" => {
+                self.order(kind, scene)
+            }
             "cut-line" | "stick-line" | "noise" | "mend-line" | "bytes" | "stranger"
             | "replay-request" | "reset-stuck" | "reset-free" => self.line(kind, scene),
+            "replica" | "storage" | "disk-path" => self.hit_data(kind, scene),
+            "kill-daemon" | "kill-executor" | "kill-supervisor" | "kill-feeder"
+            | "stall-helper" => self.hit_process(kind, scene),
             _ => self.hit(kind, scene),
         }
     }
@@ -283,6 +380,73 @@ impl Draw {
         }
     }
 
+    fn hit_process(&mut self, kind: &str, scene: &Scene) -> Fault {
+        let host = self.server(scene);
+        match kind {
+            "kill-daemon" => Fault::KillDaemon { host },
+            "kill-executor" => Fault::KillHelper { host, helper: Helper::Executor },
+            "kill-supervisor" => Fault::KillHelper { host, helper: Helper::Supervisor },
+            "kill-feeder" => Fault::KillHelper { host, helper: Helper::Feeder },
+            _ => {
+                let helper =
+                    self.random.pick(&[Helper::Executor, Helper::Supervisor, Helper::Feeder]);
+                Fault::StallHelper { host, helper, span: self.span() }
+            }
+        }
+    }
+
+    fn hit_data(&mut self, kind: &str, scene: &Scene) -> Fault {
+        let (host, ticks) = (self.server(scene), self.random.pick(&[0, 1, 5, 20, 100]));
+        let troubles = [
+            Trouble::None,
+            Trouble::Stalled,
+            Trouble::Stalled,
+            Trouble::Lagging(ticks),
+            Trouble::RefusesPromotion,
+            Trouble::CannotFollow,
+        ];
+        match kind {
+            "replica" => Fault::Replica { host, trouble: self.random.pick(&troubles) },
+            "storage" => Fault::Storage { host, is_refused: self.random.chance(30), delay: ticks },
+            _ => Fault::DiskPath { host, pick: self.pick() },
+        }
+    }
+
+    /// Chooses an edit that the first file allows. Half of them do more than to change one key.
+    fn any_edit(&mut self) -> Card {
+        let (keys, group): (Vec<Edit>, u8) =
+            (Key::all().map(Edit::Key).collect(), self.percent(self.setup.groups.into()));
+        let members = [Edit::AddNode, Edit::RemoveNode, Edit::ReplaceNode, Edit::MoveWitness];
+        let has_spare = self.setup.spare_servers + self.setup.spare_witnesses > 0;
+        assert!(can_write(&self.setup), "no file can say {:?}", self.setup);
+        loop {
+            let edit = match self.random.below(if has_spare { 5 } else { 4 }) {
+                0 | 1 => self.random.pick(&keys),
+                2 | 3 => self.random.pick(&Edit::STRUCTURAL),
+                _ => self.random.pick(&members),
+            };
+            if is_judged(edit, &self.setup) && can_edit(&self.setup, group, edit) {
+                return Card::Edit { group, edit };
+            }
+        }
+    }
+
+    fn deliver(&mut self, group: u8, edit: Edit, scene: &Scene) -> Fault {
+        let deliveries = [
+            Delivery::Saved,
+            Delivery::Reloaded,
+            Delivery::ReloadedOnAll,
+            Delivery::ReloadedOnAll,
+            Delivery::Applied,
+        ];
+        Fault::Edit {
+            host: self.server(scene),
+            group,
+            edit,
+            delivery: self.random.pick(&deliveries),
+        }
+    }
+
     fn clock_error(&mut self, host: u8) -> i32 {
         let assumed = if host < 16 { self.setup.clock_error } else { self.setup.witness_error };
         let assumed = i32::try_from(assumed).unwrap_or(0);
@@ -334,10 +498,11 @@ impl Draw {
 
     fn agent(&mut self, kind: &str, scene: &Scene) -> Fault {
         let manner = match kind {
-            _ if self.random.chance(30) => Manner::Honest,
+            _ if self.takes_back(30) => Manner::Honest,
             "hang" => Manner::Hang,
             "fail-start" => Manner::FailStart,
             "fail-stop" => Manner::FailStop,
+            "late" => Manner::Late,
             "lie-started" => Manner::LieStarted,
             "lie-stopped" => Manner::LieStopped,
             _ => Manner::Slow(self.span()),
@@ -353,14 +518,17 @@ impl Draw {
             "takeover" => Order::Takeover,
             "leave" => Order::Leave,
             "failed" => Order::Failed,
+            "unwell" => Order::Unwell,
+            "restart" => Order::Restart,
+            "reinit" => Order::Reinit,
             "maintain" => Order::Maintain(self.random.pick(&[1, 4, 10]) * self.span()),
             "resume" => Order::Resume,
             "disable" => Order::Disable,
             "enable" => Order::Enable,
             "move" => Order::Move(self.server(scene)),
-            "unready" if self.random.chance(30) => Order::Ready,
+            "unready" if self.takes_back(30) => Order::Ready,
             "unready" => Order::Unready,
-            _ if self.random.chance(50) => Order::Able,
+            _ if self.takes_back(50) => Order::Able,
             _ => Order::Unable,
         };
         let is_of_one = matches!(order, Order::Disable | Order::Enable | Order::Move(_));

@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use super::draw::{Draw, Moment};
 use super::{Plan, Report, Verdict};
 use crate::coverage::Coverage;
-use crate::fault::{Fault, Keys, Order};
+use crate::fault::{Edit, Fault, Keys, Order};
 use crate::scene::Scene;
 use crate::seen::Seen;
 use crate::world::{Micros, World};
@@ -19,6 +19,7 @@ pub(super) struct Player<T> {
     panic: Option<String>,
     scene: Scene,
     coverage: Coverage,
+    edits: Vec<Edit>,
     holders: Vec<Option<(u8, u64)>>,
     boots: [u64; 32],
     moves: u64,
@@ -46,6 +47,7 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
             panic: None,
             scene: Scene::new(&plan.setup),
             coverage: Coverage::default(),
+            edits: Vec::new(),
             holders: vec![None; plan.setup.groups.into()],
             boots: [0; 32],
             moves: 0,
@@ -118,6 +120,7 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
         {
             verdicts.push(Verdict::Wrong(wrong.to_owned()));
         }
+        let is_broken = verdicts.iter().any(Verdict::is_fatal);
         let report = Report {
             verdicts,
             is_beyond: self.world.is_beyond(),
@@ -127,6 +130,8 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
             frames: self.frames,
             convergence: self.convergence,
             coverage: self.coverage,
+            edits: self.edits,
+            told: if is_broken { self.world.told() } else { String::new() },
         };
         (self.plan, report)
     }
@@ -183,6 +188,7 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
                 }
             }
             Seen::Sent { .. } => self.frames += 1,
+            Seen::Written(edit) => self.edits.push(edit),
             _ => {}
         }
     }

@@ -6,9 +6,9 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_node::input::Input;
 
-use super::World;
 use super::network::Burst;
-use crate::fault::{Fault, Order};
+use super::{CLUSTER, World};
+use crate::fault::{Fault, Order, Trouble};
 use crate::random::Random;
 use crate::seen::Seen;
 
@@ -70,11 +70,11 @@ impl World {
         match *fault {
             Fault::Kill { host } => self.kill(host),
             Fault::Crash { host } => self.crash(host),
-            Fault::Boot { host } => {
-                if !self.is_running(host) {
-                    self.start(host);
-                }
-            }
+            Fault::Boot { host } => self.boot(host),
+            Fault::KillDaemon { host } => self.kill_daemon(host),
+            Fault::KillHelper { host, helper } => self.kill_helper(host, helper),
+            Fault::StallHelper { host, helper, span } => self.stall_helper(host, helper, span),
+            Fault::Edit { host, group, edit, delivery } => self.edit(host, group, edit, delivery),
             Fault::Pause { host, span } => self.pause(host, span),
             Fault::ClockRate { host, error_ppm } => self.set_clock_error(host, error_ppm.into()),
             Fault::Freeze { host, span } => self.stand_still(host, span, false),
@@ -85,6 +85,9 @@ impl World {
             }
             Fault::Promises { host, promise_ms } => self.promise_otherwise(host, promise_ms),
             Fault::Rekey { host, keys } => self.rekey(host, keys),
+            Fault::DiskPath { host, pick } if host < self.setup.servers() => {
+                self.disks.disturb(host.into(), &mut Random::new(pick.into()));
+            }
             _ => return self.disturb_machine(fault),
         }
         true
@@ -92,6 +95,7 @@ impl World {
 
     fn disturb_machine(&mut self, fault: &Fault) -> bool {
         let now = self.now;
+        let is_follower = |group| self.setup.leader_of(group).is_some();
         let Some(host) = fault.host().and_then(|host| self.hosts.get_mut(host)) else {
             return false;
         };
@@ -110,11 +114,24 @@ impl World {
                     .into_iter()
                     .for_each(|it| it.manner = manner);
             }
+            // A follower has no health check.
+            Fault::Flap { group, .. } if is_follower(group) => {}
             Fault::Flap { group, span, .. } => {
                 host.sites
                     .get_mut(usize::from(group))
                     .into_iter()
                     .for_each(|it| it.flaps = Some(span));
+            }
+            Fault::Replica { trouble, .. } => match trouble {
+                Trouble::None => host.database.heal(),
+                Trouble::Stalled => host.database.is_stalled = true,
+                Trouble::Lagging(ticks) => host.database.delay = ticks.into(),
+                Trouble::RefusesPromotion => host.database.refuses = true,
+                Trouble::CannotFollow => host.database.cannot_follow = true,
+            },
+            Fault::Storage { is_refused, delay, .. } => {
+                (host.quirks.cannot_register, host.quirks.storage_delay) =
+                    (is_refused, delay.into());
             }
             Fault::Stall { effects, span, .. } => host.stall = Some((effects, span)),
             _ => return false,
@@ -150,7 +167,8 @@ impl World {
                 self.inject_bytes(to, port, &bytes);
             }
             Fault::Stranger { to, port, about } => {
-                let message = [&[1, 0x30, about, 0, 7, 0, 0, 0][..], &[5; 60][..]].concat();
+                let message =
+                    [&[1, 0x30, about, 0][..], &CLUSTER.0.to_le_bytes(), &[5; 60]].concat();
                 self.inject_message(to, port, &message);
             }
             Fault::ReplayRequest { pick } => self.replay_request(pick.into()),
@@ -164,22 +182,29 @@ impl World {
     }
 
     fn tell(&mut self, host: u8, group: Option<u8>, order: Order) {
-        let group = group.and_then(GroupId::new);
+        let Some(place) = self.hosts.find(host) else { return };
+        let ids = self.hosts.at(place).ids.clone();
+        let meant = (0..self.setup.groups).filter(|each| group.is_none_or(|group| group == *each));
+        let group = group.and_then(|group| {
+            ids.get(usize::from(group)).copied().flatten().or_else(|| GroupId::new(group))
+        });
         if let Some(saying) = saying(order, group) {
             return self.say(host, &saying);
         }
-        let Some(place) = self.hosts.find(host) else { return };
-        let each = GroupId::all().take(self.setup.groups.into());
-        for id in each.filter(|id| group.is_none_or(|group| group == *id)) {
-            let site = &mut self.hosts.at(place).sites[id.index()];
+        for number in meant {
+            let Some(id) = ids[usize::from(number)] else { continue };
+            let has_check = self.setup.leader_of(number).is_none();
+            let site = &mut self.hosts.at(place).sites[usize::from(number)];
             match order {
-                Order::Ready | Order::Unready => {
+                Order::Ready | Order::Unready if has_check => {
                     site.is_ready = order == Order::Ready;
                     self.end_watches(place);
                 }
-                Order::Failed => {
-                    (site.is_said_to_run, site.has_replica) = (false, false);
-                    self.set_running(place, id, false);
+                Order::Failed => self.end_programs(place, Some(number)),
+                Order::Reinit => self.command(host, |node, now| _ = node.order_reinit(id, now)),
+                Order::Unwell => self.fail_monitor(host, number),
+                Order::Restart => {
+                    self.command(host, |node, now| _ = node.order_restart((id, 0), now));
                 }
                 Order::Able | Order::Unable => {
                     site.is_equipped = order == Order::Able;
@@ -212,6 +237,9 @@ fn saying(order: Order, group: Option<GroupId>) -> Option<Saying> {
         | Order::Takeover
         | Order::Leave
         | Order::Failed
+        | Order::Unwell
+        | Order::Restart
+        | Order::Reinit
         | Order::Able
         | Order::Unable
         | Order::Ready

@@ -10,9 +10,11 @@ use lifesign_core::reset::Step;
 use lifesign_core::stream::MAX_LINE_LEN;
 use lifesign_core::time::Instant;
 use lifesign_node::input::Input;
+use lifesign_node::witness_keys::WitnessKeys;
 
 use super::Daemon;
 use super::line::Reader;
+use super::server::hear;
 
 /// The serial link of a server.
 #[derive(Clone, Debug)]
@@ -51,6 +53,7 @@ impl Cable {
         port: PortId,
         bytes: &[u8],
         node: &mut Daemon,
+        keys: &mut WitnessKeys,
         now: Instant,
     ) -> Vec<(Vec<u8>, Result<Heard, Rejected>)> {
         let mut heard = Vec::new();
@@ -69,7 +72,7 @@ impl Cable {
                 }
                 continue;
             }
-            let result = node.handle_frame(self.link, &message, now);
+            let result = hear(node, keys, self.link, &message, now);
             let passes = match result {
                 Ok(_) => true,
                 Err(rejected) => rejected.is_authentic() && rejected != Rejected::Loop,

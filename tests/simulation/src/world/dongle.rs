@@ -1,30 +1,36 @@
 //! The dongle's firmware on a board of its own: a store that outlives resets, and pins.
 
-use lifesign_core::dongle::{Cause, PortSettings, Settings};
+use lifesign_core::auth::Keyring;
+use lifesign_core::dongle::{
+    Cause, Extension, MAX_MESSAGE_LEN, PortSettings, Provision, Reply, Request, Settings, decode,
+    encode,
+};
 use lifesign_core::frame::MAX_FRAME_LEN;
-use lifesign_core::node::{ClusterId, NodeId};
+use lifesign_core::node::NodeId;
 use lifesign_core::relay::PortId;
-use lifesign_core::stream::line_len;
+use lifesign_core::stream::{enframe, line_len};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_core::witness::Witness;
 use lifesign_firmware::dongle::{Board, Pins, Save};
 use lifesign_firmware::events::Ring;
 use lifesign_firmware::store::{self, Area, Medium};
+use serde::Serialize;
 
+use super::line::Reader;
 use super::setup::Setup;
-use super::{GROUPS, MEMBERS, keyring};
+use super::start::{FIRST_WITNESS, derived_keyring};
+use super::{CLUSTER, MEMBERS, NUMBERS, keyring};
 
 /// What a dongle keeps over its starts. Other hosts have none.
 pub(super) type Store = Option<Box<store::Store<Flash>>>;
 
 /// Two areas of flash.
 #[derive(Clone, Debug)]
-pub struct Flash([[u32; AREA_LEN / 4]; 2]);
+pub(super) struct Flash([[u32; AREA_LEN / 4]; 2]);
 
 impl Flash {
     /// Returns flash that was never written.
-    #[must_use]
-    pub const fn blank() -> Self {
+    const fn blank() -> Self {
         Self([[u32::MAX; AREA_LEN / 4]; 2])
     }
 }
@@ -55,7 +61,7 @@ type Firmware = lifesign_firmware::dongle::Dongle<
     4,
     MEMBERS,
     MEMBERS,
-    GROUPS,
+    NUMBERS,
     10,
     { line_len(MAX_FRAME_LEN) },
     { line_len(MAX_FRAME_LEN) - 2 },
@@ -82,16 +88,56 @@ impl Dongle {
         seed: u64,
         now: Instant,
     ) -> Self {
-        let flash = store.take().map_or_else(Flash::blank, |old| old.medium().clone());
-        let store = store.insert(Box::new(store::Store::open(flash)));
-        let wait = Duration::from_millis(setup.promise_ms.max(store.wait_ms().into()));
-        assert!(store.save(&Save::Settings { settings: &settings(setup, me), wait }));
+        let is_blank = store.is_none();
+        let store = reopen(store);
+        // Where the servers agree on their configuration, it learns its timing from them.
+        if is_blank || !setup.has_agreement {
+            let wait_ms = setup.promise_for(setup.promise_ms).max(store.wait_ms().into());
+            let (settings, wait) =
+                (&settings(setup, me, &keyring()), Duration::from_millis(wait_ms));
+            assert!(store.save(&Save::Settings { settings, wait }));
+        }
+        Self::load(store, seed, now)
+    }
+
+    /// Starts a dongle that has a derived key and no reset lines. A blank one is provisioned over
+    /// its first port, for promises of two dead times.
+    pub(super) fn spare(setup: &Setup, store: &mut Store, seed: u64, now: Instant) -> Self {
+        let mut dongle = Self::load(reopen(store), seed, now);
+        if dongle.inner.settings().is_none() {
+            let Reply::Info(info) = dongle.ask(&Request::Info, store, now) else {
+                panic!("no info")
+            };
+            let mut settings = settings(setup, FIRST_WITNESS, &derived_keyring());
+            settings.longest_promise_ms = 2 * settings.dead_ms;
+            settings.ports.iter_mut().for_each(|port| port.resets = None);
+            let mut extension = Extension::default();
+            extension.is_derived = true;
+            let request = Request::Provision(Provision { challenge: info.challenge, settings });
+            dongle.ask(&(request, extension), store, now);
+        }
+        dongle
+    }
+
+    fn load(store: &mut store::Store<Flash>, seed: u64, now: Instant) -> Self {
         let board = Board { name: "simulated", cause: Cause::Unknown };
         // It borrows its ring for good, as on a board; a start costs the test half a kilobyte.
-        let ring = Box::leak(Box::new(Ring::new()));
-        let mut inner = Firmware::idle(board, ring, seed, now);
+        let mut inner = Firmware::idle(board, Box::leak(Box::new(Ring::new())), seed, now);
         inner.load(store);
         Self { inner }
+    }
+
+    fn ask(&mut self, request: &impl Serialize, store: &mut Store, now: Instant) -> Reply {
+        let (port, mut message) = (PortId::at(0).expect("a first port"), [0; MAX_MESSAGE_LEN]);
+        let len = encode(request, &mut message).expect("a request that fits");
+        let mut line = vec![0; line_len(len)];
+        let len = enframe(&message[..len], &mut line).expect("room for any message");
+        self.handle_bytes(port, &line[..len], now);
+        self.handle_timeout(true, store, now);
+        let (mut reader, said) = (Reader::new(), self.pending(port).to_vec());
+        self.sent(port, said.len());
+        let reply = said.iter().find_map(|byte| decode(reader.push(*byte)?.ok()?, None).ok());
+        reply.expect("a reply").0
     }
 
     pub(super) fn handle_bytes(&mut self, port: PortId, bytes: &[u8], now: Instant) {
@@ -106,7 +152,7 @@ impl Dongle {
     }
 
     /// Returns the witness that it is.
-    pub(super) fn witness(&self) -> Option<&Witness<MEMBERS, MEMBERS, GROUPS, 4>> {
+    pub(super) fn witness(&self) -> Option<&Witness<MEMBERS, MEMBERS, NUMBERS, 4>> {
         self.inner.witness()
     }
 
@@ -133,18 +179,23 @@ impl Dongle {
     }
 }
 
-fn settings(setup: &Setup, me: NodeId) -> Settings {
+/// Opens the flash again, as a start does.
+fn reopen(store: &mut Store) -> &mut store::Store<Flash> {
+    let flash = store.take().map_or_else(Flash::blank, |old| old.medium().clone());
+    store.insert(Box::new(store::Store::open(flash)))
+}
+
+fn settings(setup: &Setup, me: NodeId, keys: &Keyring) -> Settings {
     let millis = |span: u64| u32::try_from(span).expect("a span of a test");
     let (pulse, distance) = setup.pulse_ms;
     let short = |span: u64| u16::try_from(span).expect("a span of a test");
     let port = |number| PortSettings { resets: NodeId::new(number), ..PortSettings::default() };
-    let keys = keyring();
     Settings {
-        cluster: ClusterId(7),
+        cluster: CLUSTER,
         me,
         heartbeat_ms: millis(setup.heartbeat_ms),
         dead_ms: millis(setup.dead_ms),
-        longest_promise_ms: millis(setup.promise_ms),
+        longest_promise_ms: millis(setup.promise_for(setup.promise_ms)),
         keys: keys.secrets().map(|(id, bytes)| (id, *bytes)).collect(),
         signer: keys.signer(),
         pulse_ms: short(pulse),

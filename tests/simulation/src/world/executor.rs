@@ -1,403 +1,238 @@
-//! What runs beside the process of a server, and takes its time: the agents of services, replicas
-//! and fences, health checks, and writes to the disk.
+//! The executor of a simulated server. Its [`Table`] and [`Ending`] are the real ones.
 
-use lifesign_core::engine::Engine;
-use lifesign_core::fence::AgentAnswer;
-use lifesign_core::group::{GroupId, Role, Token};
-use lifesign_core::node::{BootId, NodeId};
-use lifesign_node::effect::{Job, JobId, Save, ServiceCommand};
-use lifesign_node::input::{Input, Outcome, Said};
-use lifesign_node::replica::{self, Found};
-use lifesign_node::service::Action;
-use lifesign_node::sweep::Finding;
+use lifesign_core::group::GroupId;
+use lifesign_core::time::{Duration, Instant};
+use lifesign_host::process::executor::ending::Ending;
+use lifesign_host::process::executor::message::{Outcome, Run};
+use lifesign_host::process::executor::table::{Attempt, Owner, Table};
+use lifesign_host::process::teardown::stops::{Order, Stops};
+use lifesign_host::state::started::Started;
+use lifesign_node::effect::Job;
+use lifesign_node::input::Input;
 
-use super::host::{Brain, Hosts};
-use super::queue::Happening;
-use super::{Micros, Mishap, World};
-use crate::fault::Manner;
-use crate::seen::{End, Seen};
+use super::World;
+use super::machine::What;
+use super::programs::Exit;
+use crate::fault::Helper;
 
-/// Something that runs on a machine.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Task {
-    /// For which start of the process.
-    boot: u64,
-    pub(super) ends: Micros,
-    what: What,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Client {
+    Daemon,
+    Supervisor,
 }
 
-#[derive(Clone, Copy, Debug)]
-enum What {
-    /// A command of a service, which succeeds or not. Without a job it belongs to the first sweep.
-    Agent {
-        job: Option<JobId>,
-        command: ServiceCommand,
-        is_sweep: bool,
-        is_good: bool,
+#[derive(Clone, Debug)]
+pub(super) enum Request {
+    Run { id: u32, run: Box<Run>, job: Option<Job> },
+    Cancel { id: u32 },
+    CancelAll,
+    Record(GroupId, Box<Started>),
+}
+
+/// What a daemon or a supervisor reads from its other processes.
+#[derive(Clone, Debug)]
+pub(super) enum Reply {
+    Done {
+        id: u32,
+        outcome: Outcome,
+        output: String,
     },
-    Check(JobId, GroupId),
-    /// An action, which fails: that must change nothing.
-    Action(JobId),
-    /// A task of a replica, which succeeds or not.
-    Replica(JobId, GroupId, replica::Task, bool),
-    /// A fence agent that reboots a start of a server.
-    Fence(JobId, NodeId, Option<BootId>),
-    Everywhere(JobId, lifesign_node::everywhere::Command),
-    /// The start of a group's service by another program, which no cancellation reaches.
-    Delegated(GroupId),
-    /// A pause of a process that stops what is recorded.
-    Pause,
-    Cancelled(JobId),
-    Write(Save, bool),
+    Recorded(GroupId),
+    /// The feeder has carried out so many orders.
+    Watchdog {
+        orders: u32,
+        is_counting: bool,
+    },
+    Input(Input),
 }
 
-impl Task {
-    pub(super) const fn outlives_process(&self) -> bool {
-        matches!(self.what, What::Delegated(_))
+#[derive(Clone, Debug, Default)]
+pub(super) struct Executor {
+    commands: Table<Command>,
+    requests: Vec<(Client, Request)>,
+    /// What its threads have done for the daemon.
+    pub(super) done: Vec<Input>,
+}
+
+#[derive(Clone, Debug)]
+struct Command {
+    run: Run,
+    process: u32,
+    ending: Ending,
+    exit: Option<Exit>,
+}
+
+impl Attempt for Command {
+    fn run(&self) -> &Run {
+        &self.run
+    }
+
+    fn cancel(&mut self, now: Instant) {
+        self.ending.cancel(now);
+    }
+}
+
+impl Executor {
+    /// Notes how a process has ended by itself.
+    pub(super) fn reap(&mut self, process: u32, exit: &Exit) {
+        self.commands.step(|_, command| {
+            if command.process == process {
+                command.exit = Some(exit.clone());
+            }
+            false
+        });
+    }
+
+    pub(super) fn is_stopping_something(&self) -> bool {
+        self.commands.attempts().any(|command| command.run.ties.stops.is_some())
     }
 }
 
 impl World {
-    /// How long a process waits before it tries again what has failed.
-    pub(super) const fn retry(&self) -> Micros {
-        self.setup.heartbeat_ms * 5 * 1000
-    }
-
-    pub(super) fn run_job(&mut self, place: usize, boot: u64, id: JobId, job: Job) {
-        match job {
-            Job::Service(command, token) => {
-                self.hosts.at(place).sites[command.group.index()].token = token;
-                self.run_agent(place, boot, (Some(id), false), command);
-            }
-            Job::Sweep(command) => self.run_agent(place, boot, (Some(id), true), command),
-            Job::Check(group, _, watch) => {
-                let is_well = self.hosts.at(place).sites[group.index()].is_well(self.now);
-                let span = if is_well { watch.as_micros() } else { 0 };
-                self.begin_task(place, boot, span, What::Check(id, group));
-            }
-            Job::Action(group, _, state) => {
-                let host = self.hosts.at(place);
-                let is_held = matches!(host.sites[group.index()].role.0, Role::Holding { .. });
-                self.actions.push((host.number, state, is_held));
-                self.begin_task(place, boot, self.setup.action_us.unwrap_or(0), What::Action(id));
-            }
-            Job::Replica(group, task, _) => {
-                let (span, is_good) = self.agent_result(place, group, task.action());
-                self.begin_task(place, boot, span, What::Replica(id, group, task, is_good));
-            }
-            Job::Fence(_, server, start, _) => {
-                self.fencings.push((self.hosts.at(place).number, self.now));
-                let span = self.setup.fence_us.unwrap_or(self.setup.start_us);
-                self.begin_task(place, boot, span, What::Fence(id, server, start));
-            }
-            Job::Everywhere(command) => {
-                let span = if command.action.is_change() { self.setup.start_us } else { 0 };
-                self.begin_task(place, boot, span, What::Everywhere(id, command));
-            }
-            _ => {}
+    /// Hands a request to the executor, and returns whether there is one.
+    pub(super) fn request(&mut self, place: usize, client: Client, request: Request) -> bool {
+        let now = self.now;
+        let host = self.hosts.at(place);
+        // A stop wakes an executor that a signal has stopped.
+        if matches!(&request, Request::Run { run, .. } if run.ties.stops.is_some()) {
+            host.stalled[Helper::Executor as usize] = 0;
         }
+        host.wake_machine(now);
+        host.executor.as_mut().map(|executor| executor.requests.push((client, request))).is_some()
     }
 
-    pub(super) fn run_agent(
+    pub(super) fn run_executor(&mut self, place: usize) {
+        let now = self.now;
+        let host = self.hosts.at(place);
+        let is_stalled = host.is_stalled(Helper::Executor, now);
+        let Some(mut executor) = host.executor.take_if(|_| !is_stalled) else { return };
+        let (local, has_clients) =
+            (host.clock.read(now), host.has_daemon() || host.supervisor.is_some());
+        for (client, request) in std::mem::take(&mut executor.requests) {
+            self.serve(place, &mut executor.commands, client, request, local);
+        }
+        for input in executor.done.drain(..) {
+            self.reply(place, Client::Daemon, Reply::Input(input));
+        }
+        if !has_clients {
+            executor.commands.cancel_all(local);
+        }
+        executor.commands.step(|owner, command| self.step_command(place, owner, command, local));
+        let host = self.hosts.at(place);
+        let deadline = executor.commands.attempts().map(|command| command.ending.poll_timeout());
+        deadline
+            .min()
+            .into_iter()
+            .for_each(|deadline| host.wake_machine(host.clock.when(deadline)));
+        host.executor = (has_clients || !executor.commands.is_empty()).then_some(executor);
+    }
+
+    fn serve(
         &mut self,
         place: usize,
-        boot: u64,
-        (job, is_sweep): (Option<JobId>, bool),
-        command: ServiceCommand,
+        commands: &mut Table<Command>,
+        client: Client,
+        request: Request,
+        now: Instant,
     ) {
-        let (span, is_good) = self.agent_result(place, command.group, command.action);
-        let site = &mut self.hosts.at(place).sites[command.group.index()];
-        let (manner, is_start) = (site.manner, command.action == Action::Start);
-        if is_start && self.setup.has_everywhere && !site.instances.iter().all(|it| it.is_started) {
-            self.disorder.push((self.now, Action::Start));
-        }
-        // From the first moment of its start a service may do its work.
-        if is_start && self.setup.delegates_starts {
-            self.begin_task(place, boot, span, What::Delegated(command.group));
-        } else if is_start && manner != Manner::FailStart && (is_good || manner != Manner::Honest) {
-            site.is_said_to_run = true;
-            self.set_running(place, command.group, manner != Manner::LieStarted);
-        }
-        self.begin_task(place, boot, span, What::Agent { job, command, is_sweep, is_good });
-    }
-
-    /// Returns how long an agent takes, and whether it succeeds.
-    fn agent_result(&mut self, place: usize, group: GroupId, action: Action) -> (Micros, bool) {
-        let (usual, limit) = (self.setup.start_us, self.setup.command_limit());
-        let is_start = action == Action::Start;
-        let number = self.hosts.at(place).number;
-        let lacks_program = self.has(number, Mishap::Program(group.number()));
-        match self.hosts.at(place).sites[group.index()].manner {
-            _ if is_start && lacks_program => (usual, false),
-            _ if !action.is_change() => (0, true),
-            Manner::Hang => (limit, false),
-            Manner::FailStart => (usual, !is_start),
-            Manner::FailStop => (usual, is_start),
-            Manner::Slow(span) => (span.min(limit), span <= limit),
-            Manner::Honest | Manner::LieStarted | Manner::LieStopped => (usual, true),
-        }
-    }
-
-    /// Starts the service of a group on a server as an operator does, whoever holds the group.
-    pub fn start_by_hand(&mut self, number: u8, group: u8) {
-        self.note(format!("the service of group {group} is started by hand on {number}"));
-        self.by_hand();
-        let Some(host) = self.hosts.get_mut(number) else { return };
-        let site = &mut host.sites[usize::from(group)];
-        (site.runs, site.is_said_to_run) = (true, true);
-        self.see(Seen::Service { host: number, group, runs: true });
-    }
-
-    /// Returns whether the service of a group runs on a server.
-    #[must_use]
-    pub fn runs_service(&self, number: u8, group: u8) -> bool {
-        self.hosts.get(number).is_some_and(|host| host.sites[usize::from(group)].runs)
-    }
-
-    /// Has the monitor of a service that runs say that it does not.
-    pub fn fail_monitor(&mut self, number: u8, group: u8) {
-        if let Some(host) = self.hosts.get_mut(number) {
-            host.sites[usize::from(group)].is_said_to_run = false;
-        }
-    }
-
-    /// Has a starting process go on after `span`.
-    pub(super) fn pause_start(&mut self, place: usize, boot: u64, span: Micros) {
-        self.begin_task(place, boot, span, What::Pause);
-    }
-
-    pub(super) fn stop_by_supervisor(&mut self, place: usize, group: GroupId) {
-        let site = &mut self.hosts.at(place).sites[group.index()];
-        (site.is_said_to_run, site.record) = (false, Default::default());
-        self.release(place, group);
-        self.set_running(place, group, false);
-    }
-
-    /// Lets the replica of a group on a server be so advanced.
-    pub fn set_score(&mut self, number: u8, group: u8, score: u64) {
-        if let Some(host) = self.hosts.get_mut(number) {
-            host.sites[usize::from(group)].score = score;
-        }
-    }
-
-    pub(super) fn cancel_job(&mut self, place: usize, id: JobId) {
-        let now = self.now;
-        for task in &mut self.hosts.at(place).tasks {
-            if let What::Agent { job: Some(it), .. }
-            | What::Check(it, _)
-            | What::Replica(it, ..)
-            | What::Fence(it, ..) = task.what
-                && it == id
-            {
-                (task.what, task.ends) = (What::Cancelled(id), now);
+        let owner = |id| Owner { client: client as usize, id };
+        match request {
+            Request::Run { id, run, job } => commands.run(owner(id), *run, |run| {
+                let (span, deed) = self.begin_command(place, &run, job);
+                self.processes += 1;
+                let process = self.processes;
+                self.begin_task(place, span, What::Command { process, deed });
+                let [limit, grace] =
+                    [run.command.limit_us, run.command.grace_us].map(Duration::from_micros);
+                Command { run, process, ending: Ending::new(now + limit, grace), exit: None }
+            }),
+            Request::Cancel { id } => commands.cancel(owner(id), now),
+            Request::CancelAll => commands.cancel_all(now),
+            Request::Record(group, started) => {
+                self.hosts.at(place).record[group.index()] = *started;
+                self.reply(place, client, Reply::Recorded(group));
             }
         }
     }
 
-    /// Has the checks that watch answer at once: something may have failed.
-    pub(super) fn end_watches(&mut self, place: usize) {
-        let now = self.now;
-        let checks = self.hosts.at(place).tasks.iter_mut();
-        checks.filter(|task| matches!(task.what, What::Check(..))).for_each(|task| task.ends = now);
-    }
-
-    /// Writes something, and returns the answer if that takes no time. A file is old or new after a
-    /// crash, and never half of each.
-    pub(super) fn save(
+    /// Reports a command that has ended, and returns whether it has. Each ends when it is asked to.
+    fn step_command(
         &mut self,
         place: usize,
-        boot: u64,
-        save: Save,
-        engine: &Engine,
-    ) -> Option<Input> {
-        let now = self.now;
-        let host = self.hosts.at(place);
-        let is_good = host.disk.fails_until <= now;
-        if is_good && matches!(save, Save::AdminState(_)) {
-            host.disk.decree = engine.admin_state().map(|state| (*state, host.life));
+        owner: Owner,
+        command: &mut Command,
+        now: Instant,
+    ) -> bool {
+        if command.exit.is_none() {
+            command.ending.poll(now);
         }
-        let takes = host.disk.takes;
-        if takes > 0 {
-            self.begin_task(place, boot, takes, What::Write(save, is_good));
-            return None;
+        let (outcome, output) = match (command.ending.verdict(), command.exit.take()) {
+            (Some(verdict), _) => (verdict.clone(), String::new()),
+            (None, Some(Exit { status, output })) => (Outcome::Exited(status), output),
+            (None, None) => return false,
+        };
+        self.kill_command(place, command.process);
+        if !matches!(outcome, Outcome::Exited(0 | 7 | 8)) {
+            let (number, words) =
+                (self.hosts.at(place).number, command.run.command.arguments.join(" "));
+            self.note(format!("{number} has run {words}: {outcome}"));
         }
-        Some(self.end_write(place, save, is_good))
-    }
-
-    /// Ends the tasks of a machine whose time has come.
-    pub(super) fn run_tasks(&mut self, place: usize) {
-        let now = self.now;
-        while self.hosts.at(place).standstill.is_none()
-            && let Some(at) = self.hosts.at(place).tasks.iter().position(|task| task.ends <= now)
-        {
-            let Task { boot, what, .. } = self.hosts.at(place).tasks.remove(at);
-            let ended = |id, outcome| Some(Input::Ended(id, outcome, Said::default()));
-            let input = match what {
-                What::Agent { job, command, is_sweep, is_good } => {
-                    let finding = self.end_agent(place, command, is_good);
-                    let wanted =
-                        if command.action == Action::Stop { Finding::Down } else { Finding::Runs };
-                    let outcome = if finding == wanted { Outcome::Good } else { Outcome::Bad };
-                    if job.is_none() {
-                        self.continue_start(place, Some(finding));
-                    }
-                    job.and_then(|id| {
-                        ended(id, if is_sweep { Outcome::Shown(finding) } else { outcome })
-                    })
-                }
-                What::Check(id, group) => {
-                    let is_well = self.hosts.at(place).sites[group.index()].is_well(now);
-                    ended(id, if is_well { Outcome::Good } else { Outcome::Bad })
-                }
-                What::Action(id) | What::Replica(id, .., false) => ended(id, Outcome::Bad),
-                What::Replica(id, group, task, true) => {
-                    ended(id, self.end_replica(place, group, task))
-                }
-                What::Fence(id, server, start) => {
-                    ended(id, Outcome::Fence(self.end_fence(place, server.number(), start)))
-                }
-                What::Everywhere(id, command) => ended(id, self.run_everywhere(place, command)),
-                What::Delegated(group) => {
-                    self.hosts.at(place).sites[group.index()].is_said_to_run = true;
-                    self.set_running(place, group, true);
-                    None
-                }
-                What::Pause => {
-                    self.continue_start(place, None);
-                    None
-                }
-                What::Cancelled(id) => ended(id, Outcome::Cancelled),
-                What::Write(save, is_good) => Some(self.end_write(place, save, is_good)),
-            };
-            let host = self.hosts.at(place);
-            if let Some(Brain::Server(process)) = &mut host.brain
-                && process.boot() == boot
-                && let Some(input) = input
-            {
-                process.replies.push(input);
-                host.wake = host.wake.min(now);
-            }
-        }
-    }
-
-    /// Removes the running commands of services on every node, and returns them.
-    pub(super) fn take_everywhere_jobs(&mut self, place: usize) -> Vec<(JobId, Job)> {
-        let mut jobs = Vec::new();
-        self.hosts.at(place).tasks.retain(|task| {
-            let What::Everywhere(id, command) = task.what else { return true };
-            jobs.push((id, Job::Everywhere(command)));
-            false
-        });
-        jobs
-    }
-
-    fn begin_task(&mut self, place: usize, boot: u64, span: Micros, what: What) {
-        let ends = self.now + span;
-        self.hosts.at(place).tasks.push(Task { boot, ends, what });
-    }
-
-    /// Returns what an agent says of its service as it ends.
-    fn end_agent(&mut self, place: usize, command: ServiceCommand, is_good: bool) -> Finding {
-        let (number, abort) = (self.hosts.at(place).number, Mishap::Abort(command.group.number()));
-        let aborts = command.action == Action::Start && self.has(number, abort);
-        let site = &mut self.hosts.at(place).sites[command.group.index()];
-        if !is_good {
-            return Finding::Unknown;
-        }
-        let is_stop = command.action == Action::Stop;
-        site.is_said_to_run &= !is_stop;
-        site.has_replica &= command.force.is_none();
-        let finding = if site.is_said_to_run { Finding::Runs } else { Finding::Down };
-        site.is_said_to_run &= !aborts;
-        if aborts || (is_stop && site.manner != Manner::LieStopped) {
-            self.set_running(place, command.group, false);
-        }
-        finding
-    }
-
-    fn end_replica(&mut self, place: usize, group: GroupId, task: replica::Task) -> Outcome {
-        use replica::Task::{Demote, Monitor, Score, Start, Stop};
-        let site = &mut self.hosts.at(place).sites[group.index()];
-        match task {
-            Monitor if site.is_said_to_run => return Outcome::Found(Found::Promoted),
-            Monitor if site.has_replica => return Outcome::Found(Found::Unpromoted),
-            Monitor => return Outcome::Found(Found::Down),
-            Score => return Outcome::Score(site.score),
-            Start => site.has_replica = true,
-            Demote | Stop => {
-                (site.is_said_to_run, site.has_replica) = (false, task == Demote);
-                self.set_running(place, group, false);
-            }
-            _ => {}
-        }
-        Outcome::Good
-    }
-
-    fn end_fence(&mut self, place: usize, target: u8, start: Option<BootId>) -> AgentAnswer {
-        let to = self.hosts.at(place).number;
-        if self.reset_stuck || self.has(to, Mishap::Fence) {
-            return AgentAnswer::Failed;
-        }
-        self.note(format!("{to} has {target} rebooted"));
-        self.end(target, End::Reset);
-        self.see(Seen::Vouched { to, target, boot: start.map(BootId::bits) });
-        self.queue.push(self.now + self.setup.boot_us, Happening::Boot { node: target });
-        AgentAnswer::Done
-    }
-
-    fn end_write(&mut self, place: usize, save: Save, is_good: bool) -> Input {
-        if let (Save::Tokens(token), true) = (save, is_good) {
-            let number = self.hosts.at(place).number;
-            self.write(number, token);
-        }
-        Input::Saved(save, if is_good { Ok(()) } else { Err("the disk is full".to_owned()) })
-    }
-
-    /// Has the tokens of a witness up to `token` saved as used, and returns whether that was done
-    /// at once.
-    pub(super) fn reserve(&mut self, place: usize, boot: u64, token: Token) -> bool {
-        let (now, retry) = (self.now, self.retry());
-        let host = self.hosts.at(place);
-        let (node, life, disk) = (host.number, host.life, host.disk);
-        if disk.fails_until > now {
-            self.queue.push(now + retry, Happening::Save { node, boot, token });
-        } else if disk.takes > 0 {
-            self.queue.push(now + disk.takes, Happening::Saved { node, life, token });
+        let client = if owner.client == Client::Daemon as usize {
+            Client::Daemon
         } else {
-            self.write(node, token);
-            return true;
-        }
-        false
+            Client::Supervisor
+        };
+        self.reply(place, client, Reply::Done { id: owner.id, outcome, output });
+        true
     }
 
-    fn write(&mut self, node: u8, token: Token) {
-        let Some(host) = self.hosts.get_mut(node) else { return };
-        (host.disk.reserved, host.disk.torn) = (host.disk.reserved.max(token), false);
-        if Hosts::is_own(node) {
-            self.see(Seen::Saved { host: node, token: token.0 });
-        }
+    fn kill_command(&mut self, place: usize, number: u32) {
+        let is_it = |what: What| matches!(what, What::Command { process, .. } if process == number);
+        self.hosts.at(place).tasks.retain(|task| !is_it(task.what));
     }
 
-    /// The tokens of a witness are written, unless its machine has died since.
-    pub(super) fn saved(&mut self, node: u8, life: u32, token: Token) {
-        let now = self.now;
-        let Some(host) = self.hosts.get_mut(node).filter(|host| host.life == life) else { return };
-        if let Some(until) = host.held_until(now) {
-            return self.queue.push(until, Happening::Saved { node, life, token });
+    /// Ends the executor. Its threads and the starts of services end with it, and other commands
+    /// run on without a timeout.
+    pub(super) fn end_executor(&mut self, place: usize) {
+        let host = self.hosts.at(place);
+        let Some(executor) = host.executor.take() else { return };
+        host.stalled[Helper::Executor as usize] = 0;
+        host.tasks.retain(|task| !matches!(task.what, What::Check { .. }));
+        host.writes.clear();
+        for command in executor.commands.attempts().filter(|command| command.run.ties.is_start) {
+            self.kill_command(place, command.process);
         }
-        host.wake = now;
-        if let Some(Brain::Witness(witness)) = &mut host.brain {
-            witness.handle_reserved(token, host.clock.read(now));
-        }
-        self.write(node, token);
+        self.reply(place, Client::Daemon, Reply::Input(Input::ExecutorGone));
     }
 
-    /// A witness tries again to save tokens.
-    pub(super) fn save_again(&mut self, node: u8, boot: u64, token: Token) {
-        let Some(place) = self.hosts.find(node) else { return };
-        if self.boot_of(node) == Some(BootId::new(boot)) && self.reserve(place, boot, token) {
-            let life = self.hosts.at(place).life;
-            self.saved(node, life, token);
+    /// Lets a client go on with its `stops`, and returns whether they are over. The groups that
+    /// have stopped then leave the record.
+    pub(super) fn go_on_stopping(
+        &mut self,
+        place: usize,
+        client: Client,
+        stops: &mut Stops,
+    ) -> bool {
+        let host = self.hosts.at(place);
+        let (now, is_gone) = (host.clock.read(self.now), host.executor.is_none());
+        for reply in std::mem::take(&mut host.replies[client as usize]) {
+            if let Reply::Done { id, outcome, output } = reply {
+                stops.handle_done(id, &outcome, &output, now);
+            }
         }
+        stops.handle_timeout(is_gone, now);
+        while let Some(order) = stops.poll_order(now) {
+            let request = match order {
+                Order::CancelAll => Request::CancelAll,
+                Order::Run { id, run } => Request::Run { id, run: Box::new(run), job: None },
+            };
+            self.request(place, client, request);
+        }
+        let host = self.hosts.at(place);
+        match stops.poll_timeout() {
+            Some(until) => host.wake_machine(host.clock.when(until)),
+            None => stops.stopped().for_each(|index| host.record[index] = Started::default()),
+        }
+        stops.poll_timeout().is_none()
     }
 }

@@ -1,35 +1,53 @@
 //! A machine: a process with its clock, its ports and its disk, and what its kernel has up.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use lifesign_core::admin::{AdminState, Stamp};
+use lifesign_core::change::{Digest, Record};
 use lifesign_core::engine::Condition;
-use lifesign_core::group::{Reason, Role, Token};
-use lifesign_core::node::LinkId;
+use lifesign_core::floor::{GroupName, Mark};
+use lifesign_core::group::{GroupId, MAX_GROUPS, Reason, Role, Token};
 use lifesign_core::promise::Promise;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_node::effect::Supervision;
+use lifesign_host::config::Config;
+use lifesign_host::state::active_config::Memory;
+use lifesign_host::state::started::Started;
+use lifesign_node::stamp::Stamp as DataStamp;
 
+use super::Micros;
 use super::clock::Clock;
+use super::database::Database;
+use super::disk::Write;
 use super::dongle::{Dongle, Store};
-use super::executor::Task;
-use super::queue::Parcel;
+use super::epochs::Configuration;
+use super::executor::{Executor, Reply};
+use super::feeder::Feeder;
+use super::file::Text;
+use super::machine::Task;
+use super::network::{Arrival, Reach};
+use super::programs::{PROGRAMS, Program, ProgramId};
+use super::quirks::Quirks;
+use super::quorum_disk::Port;
 use super::server::Process;
 use super::setup::Setup;
 use super::start::Starting;
-use super::{Arbiter, Micros};
-use crate::fault::{Keys, Manner, Step};
+use super::supervisor::Supervisor;
+use super::witness::WitnessServer;
+use crate::fault::{Helper, Keys, Manner, Step};
 use crate::random::Random;
 
 /// What decides on a host.
 #[derive(Clone, Debug)]
 pub(super) enum Brain {
     /// A server that asks and stops its services, before its first frame.
-    Sweeping(Box<Starting>),
+    Starting(Box<Starting>),
     Server(Box<Process>),
-    Witness(Box<Arbiter>),
+    Witness(Box<WitnessServer>),
     Dongle(Box<Dongle>),
 }
 
-/// What a machine has of one group.
+/// What a machine has of one group, and of the virtual IP with the same number.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Site {
     /// Until when its kernel answers for the addresses, by its own clock.
@@ -37,15 +55,9 @@ pub(super) struct Site {
     pub(super) refuses_addresses: bool,
     /// Under which token it took them last.
     pub(super) token: Token,
-    /// Whether the service runs, and whether its agent says so.
-    pub(super) runs: bool,
-    pub(super) is_said_to_run: bool,
-    /// What its processes have recorded as started in this boot.
-    pub(super) record: Supervision,
+    /// For which group it answers.
+    pub(super) leased_for: Option<GroupId>,
     pub(super) manner: Manner,
-    pub(super) instances: [super::Instance; 2],
-    /// Whether its replica is started. The service runs while that is promoted.
-    pub(super) has_replica: bool,
     /// How advanced the replica is.
     pub(super) score: u64,
     /// Whether what the health check asks for works.
@@ -64,12 +76,8 @@ impl Default for Site {
             lease: None,
             refuses_addresses: false,
             token: Token(0),
-            runs: false,
-            is_said_to_run: false,
-            record: Supervision::default(),
+            leased_for: None,
             manner: Manner::Honest,
-            instances: Default::default(),
-            has_replica: false,
             score: 0,
             is_ready: true,
             is_equipped: true,
@@ -107,21 +115,43 @@ pub(super) struct Standstill {
     pub(super) stops_clocks: bool,
 }
 
-/// The disk with the reserved tokens and the operator's word.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Disk {
+/// The disk with the state of a member.
+#[derive(Clone, Debug, Default)]
+pub struct Disk {
+    /// The floors of a server or a witness server.
+    pub floors: Vec<(GroupName, Mark)>,
+    /// The stamps of its replicas.
+    pub stamps: Vec<(GroupName, DataStamp)>,
+    /// Whether it has replaced one that was lost.
+    pub(super) is_lost: bool,
+    /// Whether an earlier release has written it.
+    pub(super) is_upgraded: bool,
     pub(super) reserved: Token,
     /// The longest promise that may have been made.
     pub(super) promise: Duration,
     /// What the operator has said last, and in which life of the machine that was saved: moments
     /// of its clock mean nothing in another.
     pub(super) decree: Option<(AdminState, u32)>,
+    /// What a witness has agreed to.
+    pub(super) agreed: Option<Record>,
     /// What stands there is damaged.
     pub(super) torn: bool,
     /// Nothing can be written before this moment.
     pub(super) fails_until: Micros,
     /// How long writing takes.
     pub(super) takes: Micros,
+}
+
+/// The configuration of a server.
+#[derive(Clone, Debug)]
+pub(super) struct Files {
+    /// The file on its disk.
+    pub(super) own: Arc<Text>,
+    /// What its daemons have saved of the agreed configurations.
+    pub(super) memory: Memory,
+    /// The file that was active last, and its number among them.
+    pub(super) active: Arc<Text>,
+    pub(super) epoch: u32,
 }
 
 /// What a host is told at each start, where that differs from the setup.
@@ -141,6 +171,22 @@ impl Settings {
 #[derive(Clone, Debug)]
 pub(super) struct Host {
     pub(super) number: u8,
+    /// Whose name it has. That of a copy or a spare witness is not its own number.
+    pub(super) name: u8,
+    pub(super) quirks: Quirks,
+    /// Nothing starts its process before this moment.
+    pub(super) off_until: Micros,
+    /// Whether its daemon is started again once it has left.
+    pub(super) returns: bool,
+    /// With whom its links exchange frames, where that is not everybody.
+    pub(super) reach: Option<Reach>,
+    pub(super) database: Database,
+    /// Its request of the quorum disk.
+    pub(super) port: Port,
+    /// What its executor is writing, in order.
+    pub(super) writes: Vec<Write>,
+    /// What its daemons have proposed or fetched.
+    pub(super) offered: BTreeMap<Digest, Configuration>,
     pub(super) clock: Clock,
     /// The watchdog's.
     pub(super) watchdog: Clock,
@@ -149,7 +195,7 @@ pub(super) struct Host {
     pub(super) life: u32,
     pub(super) paused_until: Micros,
     pub(super) standstill: Option<Standstill>,
-    pub(super) inbox: Vec<(LinkId, Parcel)>,
+    pub(super) inbox: Vec<Arrival>,
     /// What waits at each serial port to be read.
     pub(super) received: Vec<Vec<u8>>,
     pub(super) leases: Vec<Answering>,
@@ -157,9 +203,23 @@ pub(super) struct Host {
     pub(super) bite: Micros,
     /// When that is at the latest by the machine's own clock, if it is not fed without end.
     pub(super) fed: Option<Instant>,
-    pub(super) is_armed: bool,
     pub(super) sites: Vec<Site>,
+    /// The number that its daemon has for each group, if it has the group.
+    pub(super) ids: Vec<Option<GroupId>>,
+    pub(super) files: Option<Files>,
+    pub(super) programs: [Program; PROGRAMS],
+    /// The services that its daemons have recorded as started in this boot.
+    pub(super) record: Vec<Started>,
     pub(super) tasks: Vec<Task>,
+    pub(super) executor: Option<Executor>,
+    pub(super) supervisor: Option<Supervisor>,
+    pub(super) feeder: Option<Feeder>,
+    /// Until when each of these three does not run.
+    pub(super) stalled: [Micros; 3],
+    /// What the daemon and the supervisor have yet to read from them.
+    pub(super) replies: [Vec<Reply>; 2],
+    /// When anything beside the daemon next goes on.
+    pub(super) due: Micros,
     /// After how many more effects the process stalls, and for how long.
     pub(super) stall: Option<(u16, Micros)>,
     /// The start and the number of the last frame that was told.
@@ -191,6 +251,15 @@ impl Host {
         let groups = usize::from(setup.groups);
         Self {
             number,
+            name: if (16 + setup.witnesses..32).contains(&number) { 16 } else { number },
+            quirks: Quirks::default(),
+            off_until: 0,
+            returns: false,
+            reach: None,
+            database: Database::default(),
+            port: Port::Idle,
+            writes: Vec::new(),
+            offered: BTreeMap::new(),
             clock: Clock::new(1_000_000_000 + random.below(1 << 40), own),
             watchdog: Clock::new(0, random.pick(&errors)),
             brain: None,
@@ -202,9 +271,18 @@ impl Host {
             leases: vec![Answering::default(); groups],
             bite: Micros::MAX,
             fed: None,
-            is_armed: false,
             sites: vec![Site::default(); groups],
+            ids: GroupId::all().take(groups).map(Some).collect(),
+            files: None,
+            programs: Default::default(),
+            record: vec![Started::default(); MAX_GROUPS],
             tasks: Vec::new(),
+            executor: None,
+            supervisor: None,
+            feeder: None,
+            stalled: [0; 3],
+            replies: Default::default(),
+            due: Micros::MAX,
             stall: None,
             sent: (0, 0),
             told_stamp: None,
@@ -227,12 +305,81 @@ impl Host {
         }
         let process =
             if self.is_listening() { self.wake.max(self.paused_until) } else { Micros::MAX };
-        self.tasks.iter().map(|task| task.ends).fold(process.min(self.bite), Micros::min)
+        process.min(self.bite).min(self.due)
+    }
+
+    pub(super) fn wake_machine(&mut self, at: Micros) {
+        self.due = self.due.min(at);
+    }
+
+    /// Returns whether a helper does not run at `now`, and has it woken when it does again.
+    pub(super) fn is_stalled(&mut self, helper: Helper, now: Micros) -> bool {
+        let until = self.stalled[helper as usize];
+        if now < until {
+            self.wake_machine(until);
+        }
+        now < until
+    }
+
+    pub(super) const fn process(&self) -> Option<&Process> {
+        if let Some(Brain::Server(process)) = &self.brain { Some(process) } else { None }
+    }
+
+    /// Returns whether the process that decides has begun and not ended.
+    pub(super) fn has_daemon(&self) -> bool {
+        self.brain.is_some() && self.process().is_none_or(|process| !process.has_ended)
+    }
+
+    /// Returns whether a daemon has lost one of its other processes.
+    pub(super) fn lacks_helper(&self) -> bool {
+        let lacks_feeder =
+            self.process().is_some_and(|process| process.had_feeder) && self.feeder.is_none();
+        self.files.is_some()
+            && (self.executor.is_none() || self.supervisor.is_none() || lacks_feeder)
+    }
+
+    pub(super) fn is_stopping_something(&self) -> bool {
+        self.executor.as_ref().is_some_and(Executor::is_stopping_something)
+    }
+
+    /// Returns whether a program or its successor runs.
+    pub(super) const fn works(&self, id: ProgramId) -> bool {
+        self.programs[id.index()].runs || self.programs[id.successor().index()].runs
+    }
+
+    /// Returns what the machine has of the group that its daemon knows by this number.
+    pub(super) fn site_of(&mut self, id: GroupId) -> Option<&mut Site> {
+        self.sites.get_mut(self.ids.iter().position(|other| *other == Some(id))?)
+    }
+
+    /// Notes which file is `active`, and which numbers its groups have in the daemon's `settings`.
+    pub(super) fn activate(&mut self, active: Arc<Text>, epoch: u32, settings: &Config) {
+        for (group, id) in (0..).zip(&mut self.ids) {
+            *id = settings.group(&active.file.group_name(group));
+        }
+        if let Some(files) = &mut self.files {
+            (files.active, files.epoch) = (active, epoch);
+        }
+    }
+
+    /// Returns what it has saved of the agreed configurations.
+    pub(super) fn record(&self) -> Option<Record> {
+        match self.files.as_ref().map(|files| &files.memory) {
+            Some(Memory::Agreed(agreed)) => Some(agreed.record),
+            Some(Memory::Empty | Memory::Unagreed) => None,
+            None => self.disk.agreed,
+        }
+    }
+
+    /// Returns whether its kernel answers for a virtual IP.
+    pub(super) fn answers(&self, address: u8, now: Micros) -> bool {
+        let lease = self.sites[usize::from(address)].lease;
+        self.standstill.is_none() && lease.is_some_and(|end| self.local(now) < end)
     }
 
     /// Returns whether a process reads frames here.
     pub(super) const fn is_listening(&self) -> bool {
-        !matches!(self.brain, None | Some(Brain::Sweeping(_)))
+        !matches!(self.brain, None | Some(Brain::Starting(_)))
     }
 
     /// Returns whether something waits on a link.
@@ -284,11 +431,11 @@ pub(super) struct Hosts {
 impl Hosts {
     pub(super) fn new(setup: &Setup, random: &mut Random) -> Self {
         let neighbours = if setup.neighbours.is_some() { 32..34 } else { 32..32 };
-        let numbers = (0..setup.nodes).chain(16..16 + setup.witnesses).chain(neighbours);
+        let numbers = (0..setup.servers()).chain(16..setup.last_witness() + 1).chain(neighbours);
         Self {
             list: numbers.map(|number| Host::new(setup, number, random)).collect(),
-            servers: setup.nodes.into(),
-            witnesses: setup.witnesses.into(),
+            servers: setup.servers().into(),
+            witnesses: (setup.witnesses + setup.spare_witnesses).into(),
         }
     }
 

@@ -1,34 +1,52 @@
-//! What goes on without the process: kernel leases, the watchdog, and machines that stand still.
+//! What goes on without the process: leases, resets by the watchdog, and machines that stand still.
+
+use std::net::IpAddr;
 
 use lifesign_core::group::{GroupId, Guard, Token};
 use lifesign_core::time::Instant;
-use lifesign_node::effect::{Lease, LeaseStep, Supervision};
+use lifesign_host::config::Config;
+use lifesign_host::state::started::Started;
+use lifesign_node::effect::{Lease, LeaseStep};
 use lifesign_node::input::Leased;
 
 use super::host::{Answering, Hosts, Standstill};
+use super::programs::{ProgramId, Slot};
 use super::queue::Happening;
-use super::{Micros, Server, World};
+use super::server::Process;
+use super::text::FIRST_ADDRESS;
+use super::{Micros, World};
 use crate::seen::{ENDLESS, End, Seen};
 
 /// A lease that nothing ends but a stop or a reset.
 const FOREVER: Instant = Instant::from_micros(u64::MAX / 2);
 
+/// Returns the numbers of the virtual IPs that a group has in these settings.
+fn addresses_of(settings: &Config, id: GroupId) -> impl Iterator<Item = u8> {
+    let addresses = settings.groups.get(id.index()).into_iter().flat_map(|group| &group.addresses);
+    addresses.filter_map(|address| match address.ip {
+        IpAddr::V4(address) => Some(address.octets()[3] - FIRST_ADDRESS),
+        IpAddr::V6(_) => None,
+    })
+}
+
 impl World {
     /// Has the kernel answer for the addresses of a group. A lease that has ended is not renewed.
-    pub(super) fn lease(&mut self, place: usize, lease: Lease, engine: &Server) -> Leased {
-        let host = self.hosts.at(place);
-        let (local, site) = (host.clock.read(self.now), &mut host.sites[lease.group.index()]);
-        if local.has_reached(lease.until) {
-            return Leased::TooShort;
-        } else if site.refuses_addresses {
-            return Leased::Failed;
-        } else if lease.step == LeaseStep::Renew && site.lease.is_none_or(|end| end <= local) {
-            return Leased::Lapsed;
+    pub(super) fn lease(&mut self, place: usize, lease: Lease, process: &Process) -> Leased {
+        let role = process.node.engine().group(lease.group).map(|group| group.role());
+        let (local, judged) = (self.hosts.at(place).clock.read(self.now), self.setup.groups);
+        for address in addresses_of(&process.settings, lease.group).filter(|at| *at < judged) {
+            let site = &mut self.hosts.at(place).sites[usize::from(address)];
+            if local.has_reached(lease.until) {
+                return Leased::TooShort;
+            } else if site.refuses_addresses {
+                return Leased::Failed;
+            } else if lease.step == LeaseStep::Renew && site.lease.is_none_or(|end| end <= local) {
+                return Leased::Lapsed;
+            }
+            (site.lease, site.leased_for) = (Some(lease.until), Some(lease.group));
+            site.token = role.and_then(|role| role.token()).unwrap_or(site.token);
+            self.show(place, address);
         }
-        site.lease = Some(lease.until);
-        site.token =
-            engine.group(lease.group).and_then(|it| it.role().token()).unwrap_or(site.token);
-        self.show(place, lease.group);
         Leased::Held
     }
 
@@ -40,43 +58,56 @@ impl World {
         }
     }
 
-    pub(super) fn release(&mut self, place: usize, group: GroupId) {
-        self.hosts.at(place).sites[group.index()].lease = None;
-        self.show(place, group);
+    /// Takes down the virtual IPs that are `meant`, by their numbers and their groups.
+    fn release_if(&mut self, place: usize, is_meant: impl Fn(u8, GroupId) -> bool) {
+        for address in 0..self.setup.groups {
+            let site = &mut self.hosts.at(place).sites[usize::from(address)];
+            if site.leased_for.take_if(|group| is_meant(address, *group)).is_some() {
+                site.lease = None;
+                self.show(place, address);
+            }
+        }
     }
 
-    /// Lets the service of a group run on a machine, or not.
-    pub(super) fn set_running(&mut self, place: usize, group: GroupId, runs: bool) {
-        let host = self.hosts.at(place);
-        let before = std::mem::replace(&mut host.sites[group.index()].runs, runs);
-        let number = host.number;
-        if before != runs && Hosts::is_own(number) {
-            self.see(Seen::Service { host: number, group: group.number(), runs });
-        }
-        self.show(place, group);
+    pub(super) fn release(&mut self, place: usize, id: GroupId) {
+        self.release_if(place, |_, group| group == id);
+    }
+
+    pub(super) fn release_all(&mut self, place: usize) {
+        self.release_if(place, |_, _| true);
+    }
+
+    /// Takes down the virtual IPs that their groups no longer have in these settings.
+    pub(super) fn release_moved(&mut self, place: usize, settings: &Config) {
+        self.release_if(place, |address, group| {
+            addresses_of(settings, group).all(|kept| kept != address)
+        });
     }
 
     /// Tells until when a machine has a group up: its addresses until their lease ends, and a
-    /// guarded service until it is stopped, or until the watchdog ends the machine.
-    fn show(&mut self, place: usize, group: GroupId) {
-        let is_guarded = self.setup.guard != Guard::Address;
+    /// guarded service until it is stopped, or until the watchdog ends the machine. Once a file is
+    /// edited, the two may part, and the service is judged by itself.
+    pub(super) fn show(&mut self, place: usize, group: u8) {
+        let is_guarded = self.setup.guard != Guard::Address
+            && !self.is_edited
+            && self.setup.storage_fence.is_none();
         let host = self.hosts.at(place);
-        let site = host.sites[group.index()];
-        let until =
-            if is_guarded && site.runs { Some(host.fed.unwrap_or(FOREVER)) } else { site.lease };
-        if until != host.leases[group.index()].until {
+        let (site, runs) =
+            (host.sites[usize::from(group)], host.works(ProgramId::new(group, Slot::Main)));
+        let until = if is_guarded && runs { Some(host.fed.unwrap_or(FOREVER)) } else { site.lease };
+        if until != host.leases[usize::from(group)].until {
             self.set_lease(place, group, until, site.token);
         }
     }
 
-    fn set_lease(&mut self, place: usize, group: GroupId, until: Option<Instant>, token: Token) {
+    fn set_lease(&mut self, place: usize, group: u8, until: Option<Instant>, token: Token) {
         let host = self.hosts.at(place);
         let ends = match until {
             None => 0,
             Some(FOREVER) => ENDLESS,
             Some(until) => host.clock.when(until),
         };
-        self.answer(place, group.index(), Answering { until, ends, token });
+        self.answer(place, group.into(), Answering { until, ends, token });
     }
 
     /// Lets a machine answer for a group until another moment than before.
@@ -99,41 +130,12 @@ impl World {
     }
 
     /// Everything that a machine has up is down.
-    pub(super) fn take_down(&mut self, number: u8) {
-        let Some(place) = self.hosts.find(number) else { return };
-        for group in GroupId::all().take(self.setup.groups.into()) {
-            let site = &mut self.hosts.at(place).sites[group.index()];
-            (site.lease, site.is_said_to_run, site.has_replica) = (None, false, false);
-            site.record = Supervision::default();
-            site.instances.iter_mut().for_each(|it| (it.runs, it.is_started) = (false, false));
-            self.set_running(place, group, false);
-        }
-        self.feed_watchdog(place, None, false);
-    }
-
-    /// Has the watchdog fed until a limit; it counts by its own clock. Returns whether it is armed
-    /// or disarmed by that.
-    pub(super) fn feed_watchdog(
-        &mut self,
-        place: usize,
-        limit: Option<Instant>,
-        arms: bool,
-    ) -> bool {
-        let (now, overshoot) = (self.now, self.setup.watchdog_overshoot());
-        let host = self.hosts.at(place);
-        let local = host.clock.read(now);
-        // Whoever feeds looks at the clock just in time, pauses, and feeds once more just before it
-        // would bite. A limit that has passed moves nothing.
-        let has_passed = limit.is_some_and(|limit| limit <= local) && host.fed.is_some();
-        let fed = limit.map(|limit| limit.max(local) + overshoot);
-        if !has_passed || fed < host.fed {
-            host.fed = fed;
-            let span = fed.map(|fed| host.watchdog.lasts(fed.since(local).as_micros()));
-            host.bite = span.map_or(Micros::MAX, |span| now.saturating_add(span));
-        }
-        let is_news = std::mem::replace(&mut host.is_armed, arms) != arms;
-        GroupId::all().take(self.setup.groups.into()).for_each(|group| self.show(place, group));
-        is_news
+    pub(super) fn take_down(&mut self, place: usize) {
+        self.release_all(place);
+        self.end_programs(place, None);
+        self.hosts.at(place).record.fill(Started::default());
+        self.hosts.at(place).database.is_hung = false;
+        self.disarm(place);
     }
 
     /// What happens by itself by now: watchdogs bite, machines go on.
@@ -175,6 +177,7 @@ impl World {
         let host = self.hosts.at(place);
         host.standstill = None;
         host.wake = host.wake.max(now);
+        host.wake_machine(now);
         if standstill.stops_clocks {
             host.clock = host.clock.stopped(now - standstill.since, now);
         }
@@ -182,6 +185,7 @@ impl World {
         self.note(format!("{number} goes on"));
         self.tell_promises_anew(place);
         self.judge_leases_anew(place);
+        self.judge_mounts();
         self.pump_all(number);
     }
 
@@ -192,7 +196,7 @@ impl World {
             return;
         }
         let leases = host.leases.clone();
-        for (group, lease) in GroupId::all().zip(leases) {
+        for (group, lease) in (0..).zip(leases) {
             if lease.until.is_some() {
                 self.set_lease(place, group, lease.until, lease.token);
             }
@@ -206,6 +210,7 @@ impl World {
         let Some(place) = self.hosts.find(number) else { return };
         let host = self.hosts.at(place);
         host.clock = host.clock.at_rate(error, now);
+        host.wake_machine(now);
         if Hosts::is_own(number) {
             self.see(Seen::Clock { host: number, error_ppm: error });
         }

@@ -49,9 +49,9 @@ impl Line {
             Some(Wiring::Ring) => (0..setup.nodes)
                 .map(|number| ((number, 0), ((number + 1) % setup.nodes, 1)))
                 .collect(),
-            Some(Wiring::Dongle) => {
-                (0..setup.nodes).map(|number| ((number, 0), (16, number))).collect()
-            }
+            Some(Wiring::Dongle) => (0..setup.nodes)
+                .map(|number| ((number, 0), (setup.last_witness(), number)))
+                .collect(),
         };
         let both = |(one, other)| [Self::new(one, other), Self::new(other, one)];
         pairs.into_iter().flat_map(both).collect()

@@ -19,6 +19,11 @@ impl World {
     /// Gives a clone a whole network and honest agents; what is dead, unready, unable or ordered
     /// stays so. Each group that a node with a quorum could serve must be served in time.
     pub fn try_service(&mut self) {
+        // Which node could serve is known only by the first file, and with all processes.
+        if self.is_edited || self.hosts.iter().any(|host| host.has_daemon() && host.lacks_helper())
+        {
+            return;
+        }
         let mut world = self.clone();
         world.calm_down();
         let groups = || GroupId::all().take(self.setup.groups.into());
@@ -115,7 +120,7 @@ impl World {
             && self.has_unfit_follower(number, id);
         // Frames of version 1 have no room for evidence.
         let is_untold = self.setup.links == 0
-            && !self.setup.has_names
+            && !(self.setup.has_names || self.setup.has_agreement)
             && is_last_resort
             && outlook::holder(engine, id).is_some();
         let is_excused = is_barred || is_worked_on || is_unneeded || lacks_follower || is_untold;

@@ -1,11 +1,13 @@
 //! The network: what it does to frames, and what somebody on it does.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use lifesign_core::node::{LinkId, NodeId};
+use lifesign_host::config::Config;
 use lifesign_node::effect::Note;
 
-use super::host::{Brain, Hosts};
+use super::host::{Brain, Host, Hosts};
 use super::queue::{Happening, Parcel};
 use super::{Micros, World};
 
@@ -77,20 +79,64 @@ impl Network {
 }
 
 /// For whom a frame is.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Audience {
     Everybody,
     Servers,
-    Host(u8),
+    Witnesses,
+    /// A machine, and each copy of it.
+    Like(u8),
 }
 
-impl Audience {
-    fn has(self, host: u8) -> bool {
-        match self {
-            Self::Everybody => true,
-            Self::Servers => !NodeId::new(host).is_some_and(NodeId::is_witness),
-            Self::Host(only) => host == only,
+/// A frame that waits to be read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Arrival {
+    pub(super) link: LinkId,
+    pub(super) from: Option<u8>,
+    pub(super) parcel: Parcel,
+}
+
+/// With whom a daemon's links on the network exchange frames.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reach {
+    /// The number of its own address, and those of its peers.
+    own: Option<u8>,
+    peers: Vec<u8>,
+    /// The machines that are its witnesses.
+    witnesses: Vec<u8>,
+}
+
+impl Reach {
+    /// Opens the links of the node `me`. One that is being removed keeps its link open.
+    pub(super) fn open(&mut self, settings: &Config, me: NodeId) {
+        let number = |address: IpAddr| match address {
+            IpAddr::V4(address) => address.octets()[3] - 1,
+            IpAddr::V6(_) => panic!("{address} is in no file"),
+        };
+        let link = settings.links().find_map(|(_, link)| link.udp());
+        let witnesses = link.into_iter().flat_map(|link| link.witnesses());
+        self.witnesses = witnesses.map(|(_, address)| number(address)).collect();
+        if let Some(spec) = link.and_then(|link| link.spec(me)) {
+            assert!(!spec.peers.contains(&spec.own), "no daemon starts with {spec:?}");
+            self.own = Some(number(spec.own));
+            self.peers = spec.peers.into_iter().map(number).collect();
         }
+    }
+}
+
+impl Host {
+    /// Returns whether it has the address that its link is opened with.
+    pub(super) fn has_address(&self) -> bool {
+        self.quirks.address.is_none_or(|own| self.reach.iter().all(|reach| reach.own == Some(own)))
+    }
+
+    /// Returns whether its links exchange frames with the `other` host.
+    fn knows(&self, other: &Self) -> bool {
+        self.reach.as_ref().is_none_or(|reach| {
+            self.has_address()
+                && other.quirks.address.is_none_or(|address| reach.peers.contains(&address))
+                && (other.files.is_some() || reach.witnesses.contains(&other.number))
+        })
     }
 }
 
@@ -101,13 +147,35 @@ impl World {
     /// Sends the first `len` bytes of the buffer from `from` over `link`.
     pub(super) fn send(&mut self, from: u8, to: Audience, link: u8, len: usize) {
         let parcel = self.parcels.put(&self.buffer[..len]);
+        self.send_parcel(from, to, link, parcel);
+    }
+
+    /// Returns whether the links of two hosts are for each other.
+    pub(super) fn are_linked(&self, one: u8, other: u8) -> bool {
+        let both = self.hosts.get(one).zip(self.hosts.get(other));
+        !self.has_other_members
+            || both.is_some_and(|(one, other)| one.knows(other) && other.knows(one))
+    }
+
+    fn is_meant(&self, audience: Audience, number: u8) -> bool {
+        let name = |number| self.hosts.get(number).map(|host| host.name);
+        match audience {
+            Audience::Everybody => true,
+            Audience::Servers => !(16..32).contains(&number),
+            Audience::Witnesses => (16..32).contains(&number),
+            Audience::Like(original) => name(original) == name(number),
+        }
+    }
+
+    pub(super) fn send_parcel(&mut self, from: u8, to: Audience, link: u8, parcel: Parcel) {
         for place in 0..self.hosts.len() {
             let other = self.hosts.at(place).number;
-            if other == from || !to.has(other) || self.setup.is_dongle(other) {
+            let is_wired = other != from && !self.setup.is_dongle(other);
+            if !(is_wired && self.is_meant(to, other) && self.are_linked(from, other)) {
                 continue;
             }
             // A witness answers over the first link that is whole, or in vain.
-            let link = if let Audience::Host(_) = to {
+            let link = if let Audience::Like(_) = to {
                 let whole = |link: &u8| !self.network.cuts.contains(&(from, other, *link));
                 (0..self.setup.links).find(whole).unwrap_or(0)
             } else {
@@ -119,7 +187,7 @@ impl World {
             let now = self.now;
             let mut mirrors = self.network.reflected.iter();
             if mirrors.any(|(host, until)| *host == from && *until > now) {
-                self.deliver_later(from, link, parcel, self.network.delay);
+                self.deliver_later([from, from], link, parcel, self.network.delay);
             }
         }
         self.parcels.release(parcel);
@@ -127,11 +195,14 @@ impl World {
 
     /// Sends a note of the start `boot` of a server to the others, over each link of the network.
     pub(super) fn send_note(&mut self, from: u8, boot: u64, note: &Note) {
-        for to in (0..self.setup.nodes).filter(|to| *to != from && Hosts::is_own(from)) {
-            if (0..self.setup.links).any(|link| !self.is_lost(from, to, link)) {
+        for to in (0..self.setup.servers()).filter(|to| *to != from && Hosts::is_own(from)) {
+            if self.are_linked(from, to)
+                && (0..self.setup.links).any(|link| !self.is_lost(from, to, link))
+            {
                 let number = self.notes.last_key_value().map_or(0, |(last, _)| last + 1);
                 self.notes.insert(number, (boot, note.clone()));
-                self.queue.push(self.now + self.network.delay, Happening::Note { to, number });
+                let delay = self.delay(from, to);
+                self.queue.push(self.now + delay, Happening::Note { to, number });
             }
         }
     }
@@ -162,14 +233,14 @@ impl World {
         let link = self.network.arrival(link);
         for _ in 0..=u8::from(twice) {
             let delay = self.delay(from, to);
-            self.deliver_later(to, link, parcel, delay);
+            self.deliver_later([from, to], link, parcel, delay);
         }
         self.parcels.release(parcel);
     }
 
-    fn deliver_later(&mut self, to: u8, link: u8, parcel: Parcel, delay: Micros) {
+    fn deliver_later(&mut self, [from, to]: [u8; 2], link: u8, parcel: Parcel, delay: Micros) {
         let parcel = self.parcels.share(parcel);
-        self.queue.push(self.now + delay, Happening::Frame { to, link, parcel });
+        self.queue.push(self.now + delay, Happening::Frame { to, from: Some(from), link, parcel });
     }
 
     fn record(&mut self, frame: (u8, u8, u8, Vec<u8>)) {
@@ -225,13 +296,13 @@ impl World {
     }
 
     /// A frame has come in.
-    pub(super) fn take_in(&mut self, to: u8, link: u8, parcel: Parcel) {
+    pub(super) fn take_in(&mut self, to: u8, from: Option<u8>, link: u8, parcel: Parcel) {
         let now = self.now;
         let host = self.hosts.get_mut(to).filter(|host| host.is_listening());
         match (host, LinkId::new(link)) {
             // A socket's buffer is finite: a process that does not run loses the newest.
             (Some(host), Some(link)) if host.standstill.is_none() && host.inbox.len() < 200 => {
-                host.inbox.push((link, parcel));
+                host.inbox.push(Arrival { link, from, parcel });
                 host.wake = now;
                 self.counts.frames += 1;
             }
@@ -247,7 +318,7 @@ impl World {
 
     pub(super) fn inject_after(&mut self, delay: Micros, to: u8, link: u8, bytes: &[u8]) {
         let parcel = self.parcels.put(bytes);
-        self.queue.push(self.now + delay, Happening::Frame { to, link, parcel });
+        self.queue.push(self.now + delay, Happening::Frame { to, from: None, link, parcel });
     }
 
     /// Cuts everything between `one` and `other`, both ways, on all links.

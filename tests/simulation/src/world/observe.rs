@@ -86,15 +86,35 @@ impl World {
         self.sight.oracle.verdicts()
     }
 
+    /// Returns the largest token under which a group was started.
+    #[must_use]
+    pub const fn token(&self, group: u8) -> u32 {
+        self.sight.oracle.token(group)
+    }
+
     /// Returns how long after [`healed`](Self::healed) every group must be held.
     #[must_use]
     pub fn convergence(&self) -> Micros {
-        self.sight.oracle.convergence()
+        self.sight.oracle.convergence() + self.added_by_edits()
     }
 
     /// Returns the same for a run in which no start or stop has failed.
     pub(super) fn convergence_without_failures(&self) -> Micros {
-        self.sight.oracle.convergence_without_failures()
+        self.sight.oracle.convergence_without_failures() + self.added_by_edits()
+    }
+
+    /// Returns by how much longer everything may take with the spans of an edited file.
+    fn added_by_edits(&self) -> Micros {
+        let first = self.texts.first().map(|text| text.loaded.settings.timing.offer);
+        let timings = self.texts.iter().map(|text| text.loaded.settings.timing);
+        let added = timings.filter(|_| self.is_edited).map(|timing| {
+            // What has failed is tried again after ten offers.
+            let offers = 11
+                * (timing.offer.as_micros()
+                    - first.map_or(0, |offer| offer.as_micros()).min(timing.offer.as_micros()));
+            6 * timing.longest_promise.as_micros() + timing.settle.as_micros() + offers
+        });
+        added.max().unwrap_or(0)
     }
 
     /// Returns whether something went beyond what is assumed.
@@ -182,7 +202,7 @@ impl World {
 
     fn answering(&self, group: u8) -> impl Iterator<Item = u8> {
         let (group, now) = (usize::from(group), self.now);
-        let servers = self.hosts.iter().take(self.setup.nodes.into());
+        let servers = self.hosts.iter().take(self.setup.servers().into());
         let answers = move |host: &&super::host::Host| {
             host.leases.get(group).is_some_and(|lease| now < lease.ends)
         };
@@ -204,7 +224,7 @@ impl World {
     ) {
         let now = self.now;
         let of = |host: &super::host::Host| host.leases.get(group).map_or(0, |lease| lease.ends);
-        let servers = self.hosts.iter().take(self.setup.nodes.into());
+        let servers = self.hosts.iter().take(self.setup.servers().into());
         let others = servers.filter(|host| host.number != number);
         let ends = others.map(of).max().unwrap_or(0);
         let last = &mut self.sight.last[group];
@@ -218,7 +238,7 @@ impl World {
     pub(super) fn count_outages(&mut self) {
         for group in 0..self.setup.groups {
             let at = usize::from(group);
-            let servers = self.hosts.iter().take(self.setup.nodes.into());
+            let servers = self.hosts.iter().take(self.setup.servers().into());
             let ends = servers.filter_map(|host| host.leases.get(at)).map(|lease| lease.ends).max();
             let last = self.sight.last[at].max(ends.unwrap_or(0));
             self.outage[at] = self.outage[at].max(self.now.saturating_sub(last));

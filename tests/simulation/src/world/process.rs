@@ -12,9 +12,9 @@ use lifesign_core::time::Instant;
 use super::clock::Clock;
 use super::dongle::Dongle;
 use super::host::{Brain, Hosts};
-use super::network::Audience;
-use super::queue::{Happening, Parcel};
-use super::{Arbiter, DONGLE, World};
+use super::network::Arrival;
+use super::queue::Happening;
+use super::{DONGLE, World};
 use crate::fault::Step;
 use crate::seen::{End, Promise, Seen};
 
@@ -23,6 +23,8 @@ pub(super) enum Ended {
     /// The machine has died in the middle of it.
     Died,
     ByItself,
+    /// It has exited, and is to be started again.
+    Exited,
 }
 
 impl World {
@@ -35,7 +37,7 @@ impl World {
         self.counts.moves += 1;
         let wake = match &mut brain {
             Brain::Server(process) => self.run_server(place, process, local),
-            Brain::Sweeping(_) => Ok(local),
+            Brain::Starting(_) => Ok(local),
             Brain::Witness(witness) => self.run_witness(place, witness, local),
             Brain::Dongle(dongle) => Ok(self.run_dongle(place, dongle, local)),
         };
@@ -44,7 +46,14 @@ impl World {
         match wake {
             Ok(wake) => host.wake = host.clock.when(wake).max(now + 1),
             Err(Ended::Died) => self.die(number),
-            Err(Ended::ByItself) => self.end(number, End::Killed),
+            Err(Ended::ByItself) => self.end_daemon(number, End::Killed),
+            Err(Ended::Exited) => self.lose_daemon(number),
+        }
+        if self.is_edited {
+            self.judge_epoch(place);
+        }
+        if self.hosts.at(place).process().is_some_and(|process| process.has_quorum_disk) {
+            self.judge_votes_of_disk();
         }
         if self.setup.wiring.is_some() {
             self.follow_reset_line();
@@ -52,44 +61,11 @@ impl World {
         }
     }
 
-    fn run_witness(
-        &mut self,
-        place: usize,
-        witness: &mut Arbiter,
-        now: Instant,
-    ) -> Result<Instant, Ended> {
-        let number = self.hosts.at(place).number;
-        self.read_inbox(place, |link, bytes| witness.handle_frame(link, bytes, now));
-        self.step(place, Step::Frames)?;
-        witness.handle_timeout(now);
-        self.save_promise(place, &witness.member().voter, now);
-        self.tell_peers(place, &witness.member().peers);
-        self.tell_promises(place, &witness.member().voter, now);
-        self.step(place, Step::Decision)?;
-        let mut told = witness.member().sequence.newest();
-        while let Some(answer) = witness.poll_transmit(now, &mut self.buffer) {
-            let sequence = &witness.member().sequence;
-            if sequence.newest() > told {
-                told = sequence.newest();
-                let boot = sequence.boot().bits();
-                self.see(Seen::Sent { from: number, boot, sequence: told });
-            }
-            self.send(number, Audience::Host(answer.to.number()), 0, answer.len);
-            self.step(place, Step::OneFrame)?;
-        }
-        if let Some(token) = witness.poll_reserve()
-            && self.reserve(place, witness.member().sequence.boot().bits(), token)
-        {
-            witness.handle_reserved(token, now);
-            self.tell_promises(place, &witness.member().voter, now);
-        }
-        Ok(witness.poll_timeout())
-    }
-
     fn run_dongle(&mut self, place: usize, dongle: &mut Dongle, now: Instant) -> Instant {
         let follows = !self.reset_stuck;
         let mut heard = Vec::new();
-        for (port, bytes) in (0..).zip(&self.hosts.at(place).received) {
+        let is_watched = !self.has_other_members;
+        for (port, bytes) in (0..).zip(&self.hosts.at(place).received).filter(|_| is_watched) {
             self.resets.hear(port, bytes, &mut heard);
         }
         for (from, boot, sequence) in heard {
@@ -100,6 +76,9 @@ impl World {
         dongle.handle_timeout(follows, &mut self.hosts.at(place).store, now);
         if let Some(witness) = dongle.witness() {
             let member = witness.member();
+            let record =
+                Some(member.change.record()).filter(|record| *record != Default::default());
+            self.hosts.at(place).disk.agreed = record;
             self.tell_peers(place, &member.peers);
             self.tell_promises(place, &member.voter, now);
             let boot = member.sequence.boot().bits();
@@ -117,9 +96,12 @@ impl World {
         voter: &Voter<G>,
         now: Instant,
     ) {
-        if now.has_reached(voter.ready()) {
-            self.hosts.at(place).disk.promise = voter.longest();
-        }
+        let saved = &mut self.hosts.at(place).disk.promise;
+        *saved = if now.has_reached(voter.ready()) {
+            voter.longest()
+        } else {
+            voter.longest().max(*saved)
+        };
     }
 
     /// Lets the machine die here if it is its time.
@@ -141,13 +123,13 @@ impl World {
     pub(super) fn read_inbox(
         &mut self,
         place: usize,
-        mut read: impl FnMut(lifesign_core::node::LinkId, &[u8]) -> Result<Heard, Rejected>,
+        mut read: impl FnMut(Arrival, &[u8]) -> Result<Heard, Rejected>,
     ) {
         let host = self.hosts.at(place);
         let number = host.number;
-        let mut inbox: Vec<(_, Parcel)> = std::mem::take(&mut host.inbox);
-        for (link, parcel) in inbox.drain(..) {
-            let result = read(link, self.parcels.bytes(parcel));
+        let mut inbox = std::mem::take(&mut host.inbox);
+        for waiting @ Arrival { parcel, .. } in inbox.drain(..) {
+            let result = read(waiting, self.parcels.bytes(parcel));
             if let Some(seen) = arrival(number, self.parcels.bytes(parcel), &result) {
                 self.see(seen);
             }
@@ -178,7 +160,7 @@ impl World {
     }
 
     /// Tells how a witness sees the servers, where that has changed.
-    fn tell_peers<const M: usize, const E: usize, const G: usize, const L: usize>(
+    pub(super) fn tell_peers<const M: usize, const E: usize, const G: usize, const L: usize>(
         &mut self,
         place: usize,
         peers: &Peers<M, E, G, L>,
@@ -212,7 +194,7 @@ impl World {
         voter: &Voter<G>,
         now: Instant,
     ) {
-        for at in 0..usize::from(self.setup.groups) {
+        for at in 0..usize::from(if self.has_other_members { 0 } else { self.setup.groups }) {
             let group = u8::try_from(at).unwrap_or(u8::MAX);
             let Some(id) = lifesign_core::group::GroupId::new(group) else { return };
             let host = self.hosts.at(place);

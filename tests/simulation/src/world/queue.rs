@@ -10,8 +10,12 @@ use super::Micros;
 /// What happens at a moment that is known beforehand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Happening {
-    /// A frame comes in.
-    Frame { to: u8, link: u8, parcel: Parcel },
+    /// A frame comes in, from a machine or from a stranger.
+    Frame { to: u8, from: Option<u8>, link: u8, parcel: Parcel },
+    /// The client of the database writes.
+    Tick,
+    /// The request of a server to the quorum disk goes on.
+    QuorumDisk { node: u8 },
     /// The note with this number comes in.
     Note { to: u8, number: u64 },
     /// Tokens are on the disk of a witness, if it has not died since.

@@ -8,7 +8,10 @@ use lifesign_node::rehearsal::clients::{Answers, Question, Tally};
 use lifesign_node::rehearsal::condition::{Condition, Impact, Kind};
 use lifesign_node::rehearsal::schedule::{Outcome, Test};
 
+use super::file::server_named;
+use super::server::Process;
 use super::{Daemon, Micros, World};
+use crate::fault::Helper;
 
 const PERIOD: Duration = Duration::from_millis(2000);
 /// How long a test may take.
@@ -93,9 +96,17 @@ impl World {
         self.loss(number) < 25 && !obstacles.iter().any(|it| self.has(number, *it))
     }
 
-    /// Returns the tests of a node.
-    pub(super) fn tests(&self, number: u8) -> Vec<Test> {
-        let of_groups = GroupId::all().take(self.setup.groups.into()).flat_map(|id| {
+    /// Tells a node its tests, unless it is one that does not rehearse.
+    pub(super) fn name_tests(&mut self, place: usize, process: &mut Process, now: Instant) {
+        let (number, is_earlier) =
+            (self.hosts.at(place).number, self.hosts.at(place).quirks.is_earlier);
+        if !is_earlier && !self.setup.without_rehearsal.contains(&number) {
+            process.node.set_tests(Self::tests(process), now);
+        }
+    }
+
+    fn tests(process: &Process) -> Vec<Test> {
+        let of_groups = process.settings.groups().flat_map(|(id, _)| {
             [
                 (Kind::Program, Impact::Start),
                 (Kind::Route, Impact::Service),
@@ -103,20 +114,29 @@ impl World {
             ]
             .map(|(kind, impact)| Condition { impact, ..Condition::new(kind, Some(id)) })
         });
-        let others =
-            (0..self.setup.nodes).filter(|it| *it != number && self.setup.has_fence_agents);
+        let nodes = NodeId::all().zip(&process.settings.nodes);
+        let others = nodes.filter(|(id, node)| *id != process.me() && !node.fence.is_empty());
         let fences = others
-            .map(|it| Condition { member: NodeId::new(it), ..Condition::new(Kind::Fence, None) });
-        let all =
-            (0_u64..).zip(of_groups.chain(fences).chain([Condition::new(Kind::Clients, None)]));
+            .map(|(id, _)| Condition { member: Some(id), ..Condition::new(Kind::Fence, None) });
+        let all = of_groups.chain(fences).chain([Condition::new(Kind::Clients, None)]);
         let timeout = Duration::from_micros(TEST_TIMEOUT);
-        all.map(|(id, condition)| Test { id: id.into(), condition, timeout, period: PERIOD })
-            .collect()
+        let test = |condition: Condition| {
+            let group = condition.group.map_or(0, GroupId::number);
+            let subject = u64::from(group + condition.member.map_or(0, NodeId::number));
+            let id = (100 * subject + condition.kind as u64).into();
+            Test { id, condition, timeout, period: PERIOD }
+        };
+        all.map(test).collect()
     }
 
-    pub(super) fn begin_test(&self, number: u8, id: Fingerprint, node: &Daemon) -> Option<Tested> {
+    pub(super) fn begin_test(
+        &self,
+        number: u8,
+        id: Fingerprint,
+        process: &Process,
+    ) -> Option<Tested> {
         let Condition { kind, group, .. } =
-            self.tests(number).into_iter().find(|it| it.id == id)?.condition;
+            Self::tests(process).into_iter().find(|it| it.id == id)?.condition;
         let unless = |mishap| match self.has(number, mishap) {
             true => Ok(Outcome::Fails(format!("{mishap:?}"))),
             false => Ok(Outcome::Holds),
@@ -132,18 +152,24 @@ impl World {
             Kind::Program => unless(Mishap::Program(group?.number())),
             Kind::Route => unless(Mishap::Route(group?.number())),
             Kind::Fence => unless(Mishap::Fence),
-            _ => Err(node.questions().iter().map(|it| self.answers(number, it)).collect()),
+            _ => Err(process
+                .node
+                .questions()
+                .iter()
+                .map(|it| self.answers(number, it, process))
+                .collect()),
         };
         let lag =
             self.mishaps_of(number).map(|it| if let Mishap::Lag(span) = it { span } else { 0 });
         Some(Tested { id, ends: self.now + lag.max().unwrap_or(0), result })
     }
 
-    fn answers(&self, number: u8, question: &Question) -> Answers {
-        let (holder, group) = (question.holder.number(), question.group.number());
+    fn answers(&self, number: u8, question: &Question, process: &Process) -> Answers {
+        let holder = server_named(&process.settings.name_of(question.holder)).unwrap_or(u8::MAX);
+        let group = question.group.number();
         let tally = |loss: u16| Tally { asked: REQUESTS, answered: REQUESTS * (100 - loss) / 100 };
         let between = self.loss(number).max(self.loss(holder));
-        let is_silent = holder == number
+        let is_silent = question.holder == process.me()
             || self.has(holder, Mishap::Filter(group))
             || self.has(holder, Mishap::Inspection);
         Answers {
@@ -171,7 +197,11 @@ impl World {
         node: &mut Daemon,
         now: Instant,
     ) {
-        let has_ended = |it: &mut Tested| it.ends <= self.now && !self.has(number, Mishap::Hang);
+        let is_run = self.hosts.get(number).is_some_and(|host| {
+            host.executor.is_some() && host.stalled[Helper::Executor as usize] <= self.now
+        });
+        let has_ended =
+            |it: &mut Tested| it.ends <= self.now && is_run && !self.has(number, Mishap::Hang);
         for Tested { id, result, .. } in running.extract_if(.., has_ended) {
             match result {
                 Ok(outcome) => node.handle_tested(id, Some(outcome), now),

@@ -45,7 +45,7 @@ impl Resets {
             let Some(Ok(message)) = reader.push(*byte) else { continue };
             if is_dongle_message(message) {
                 self.requests.push((port, message.to_vec()));
-            } else if let Ok((header, _)) = frame::decode::<MAX_ECHOES, MAX_GROUPS>(
+            } else if let Ok(frame::Frame { header, .. }) = frame::read::<MAX_ECHOES, MAX_GROUPS>(
                 message,
                 CLUSTER,
                 &keyring_of(Keys::BothOldSigns),

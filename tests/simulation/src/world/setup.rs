@@ -1,23 +1,11 @@
 //! What a world is made of.
 
-use lifesign_core::auth::Keyring;
-use lifesign_core::config::{Config, Lease, Timing};
-use lifesign_core::fence::{FenceDevice, FenceMethod};
-use lifesign_core::frame::LinkClass;
-use lifesign_core::group::{Failback, GroupConfig, GroupId, Guard};
-use lifesign_core::node::{LinkId, NodeId};
-use lifesign_core::quorum::{Module, Quorum};
+use lifesign_core::config::Lease;
+use lifesign_core::group::{Failback, Guard};
 use lifesign_core::time::Duration;
-use lifesign_core::watchdog;
-use lifesign_node::config::{
-    self as node, CheckConfig, DongleConfig, FenceConfig, ReplicaConfig, ServiceConfig,
-};
-use lifesign_node::failures::Budget;
-use lifesign_node::fencing::PAIR_DISPUTE;
 use serde::{Deserialize, Serialize};
 
-use super::cable::Cable;
-use super::{Micros, ServerConfig};
+use super::Micros;
 
 /// How serial lines run, besides the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +27,26 @@ pub enum Neighbours {
     OtherCluster,
 }
 
+/// Which commands a promotable service has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Replication {
+    /// All: it is `lifesign:postgres`.
+    Synchronous,
+    /// All that a file can name but `wait_for`.
+    Asynchronous,
+    /// Only those of earlier releases.
+    Scored,
+}
+
+/// Where a fence at the shared disk stands among those of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum StorageFence {
+    /// It is the only one.
+    Alone,
+    /// It is used if the server cannot be rebooted.
+    AfterPower,
+}
+
 /// What a world is made of.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setup {
@@ -54,7 +62,7 @@ pub struct Setup {
     pub heartbeat_ms: u64,
     /// The silence after which a peer is lost, in milliseconds.
     pub dead_ms: u64,
-    /// The promise, in milliseconds.
+    /// The promise, in milliseconds, before a guard lengthens it.
     pub promise_ms: u64,
     /// The age at which authority ends, in milliseconds, if it is not the longest safe one.
     #[serde(default)]
@@ -67,13 +75,11 @@ pub struct Setup {
     pub failback: Failback,
     /// How long starting and stopping take, in microseconds.
     pub start_us: Micros,
-    /// The budget for stopping where the guard is `stop`, in milliseconds; then a watchdog ends the
-    /// machine.
+    /// The `stop_timeout` where the guard is `stop`, in milliseconds.
     pub stop_ms: u64,
-    /// W, in milliseconds: the watchdog may bite so much after the budget, and once more. With 0 it
-    /// bites at the end of the budget.
-    #[serde(default)]
-    pub watchdog_ms: u64,
+    /// Whether the servers have a watchdog. Unless it is said, they have with the guard `stop`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub watchdog: Option<bool>,
     /// How serial lines run, if there are any. They are one more link, the last.
     pub wiring: Option<Wiring>,
     /// The speed of serial lines, in bits a second; a byte takes ten.
@@ -94,6 +100,15 @@ pub struct Setup {
     /// Whether servers and witness servers know names, and so write frames of version 2.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_names: bool,
+    /// Whether they also agree on their configuration, so that the files can change.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_agreement: bool,
+    /// Whether services have OCF agents, and not commands.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_agents: bool,
+    /// Whether groups with the guard `fence` have `fence_if_stuck`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fences_if_stuck: bool,
     /// Whether there is a second cluster on the same network.
     #[serde(default)]
     pub neighbours: Option<Neighbours>,
@@ -139,9 +154,37 @@ pub struct Setup {
     /// How long a fence agent takes, if not as long as a start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence_us: Option<Micros>,
+    /// Whether the guarded services write to a shared disk, at which servers are fenced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storage_fence: Option<StorageFence>,
+    /// Whether the service of the first group is a database with data and a client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<Replication>,
+    /// Whether the last server is at its second site.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_remote: bool,
+    /// Whether the second group avoids it, and checks its replica.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_readers: bool,
+    /// Whether two servers have a quorum disk, and no other witness.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_quorum_disk: bool,
+    /// The `moves` of each group, if it may not leave each node twice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moves: Option<u8>,
+    /// How many more servers an edit can add.
+    #[serde(default)]
+    pub spare_servers: u8,
+    /// How many more machines can be the first witness. They have derived keys.
+    #[serde(default)]
+    pub spare_witnesses: u8,
 }
 
 impl Setup {
+    /// The timeout of a watchdog in milliseconds, and how long its reset takes.
+    pub(super) const WATCHDOG_MS: u64 = 1000;
+    pub(super) const RESET_MS: u64 = 10;
+
     /// Returns the fast profile: a heartbeat of 5 ms and a promise of 25 ms.
     #[must_use]
     pub fn fast(nodes: u8, witnesses: u8) -> Self {
@@ -159,7 +202,10 @@ impl Setup {
             failback: Failback::Off,
             start_us: 100,
             stop_ms: 6,
-            watchdog_ms: 0,
+            watchdog: None,
+            has_agreement: false,
+            has_agents: false,
+            fences_if_stuck: false,
             without_rehearsal: Vec::new(),
             failure_window_ms: None,
             has_names: false,
@@ -183,6 +229,14 @@ impl Setup {
             delegates_starts: false,
             fence_delay_ms: None,
             fence_us: None,
+            storage_fence: None,
+            data: None,
+            has_remote: false,
+            has_readers: false,
+            has_quorum_disk: false,
+            moves: None,
+            spare_servers: 0,
+            spare_witnesses: 0,
         }
     }
 
@@ -221,41 +275,69 @@ impl Setup {
         self.wiring.is_none() || bits * 1000 * 2 <= self.baud * self.heartbeat_ms
     }
 
+    /// Returns whether the servers have a watchdog.
+    #[must_use]
+    pub fn has_watchdog(&self) -> bool {
+        self.watchdog.unwrap_or(self.guard == Guard::Stop)
+    }
+
+    /// Returns the group that a group follows.
+    pub(crate) fn leader_of(&self, group: u8) -> Option<u8> {
+        self.with.iter().find(|(follower, _)| *follower == group).map(|(_, leader)| *leader)
+    }
+
+    /// Returns what the files assume of all clocks, in millionths.
+    pub(super) fn written_clock_error(&self) -> u32 {
+        self.clock_error.max(if self.witnesses > 0 { self.witness_error } else { 0 })
+    }
+
+    /// Returns how long a group's promises last in milliseconds, if the file has `promise_ms`. This
+    /// is written from the manual, so that the oracles judge the daemon's own formula.
+    #[must_use]
+    pub fn promise_for(&self, promise_ms: u64) -> u64 {
+        let (spent, error) = (self.spent().as_micros(), u64::from(self.written_clock_error()));
+        let added = spent * (1_000_000 + error) / (1_000_000 - error);
+        promise_ms + if spent == 0 { 0 } else { (added + 2).div_ceil(1000) }
+    }
+
+    /// Returns what a guard takes of a promise: the daemon's lateness, the stop and the watchdog.
+    pub(crate) fn spent(&self) -> Duration {
+        const MARGIN_MS: u64 = 100;
+        match self.guard {
+            Guard::Address => Duration::ZERO,
+            Guard::Fence => Duration::from_millis(self.heartbeat_ms),
+            Guard::Stop if self.is_bare => {
+                Duration::from_millis(self.heartbeat_ms) + self.watchdog_overshoot()
+            }
+            Guard::Stop => {
+                Duration::from_millis(self.heartbeat_ms + self.stop_ms + MARGIN_MS)
+                    + self.watchdog_overshoot()
+            }
+        }
+    }
+
     /// Returns the age at which authority ends.
     #[must_use]
     pub fn authority(&self) -> Duration {
         let lease = Lease {
-            promise: Duration::from_millis(self.promise_ms),
-            stop: self.stop(),
+            promise: Duration::from_millis(self.promise_for(self.promise_ms)),
+            stop: self.spent(),
             granularity: Duration::ZERO,
-            overshoot: self.watchdog_overshoot(),
-            holder_error: self.clock_error,
-            voter_error: self.clock_error.max(if self.witnesses > 0 {
-                self.witness_error
-            } else {
-                0
-            }),
+            overshoot: Duration::ZERO,
+            holder_error: self.written_clock_error(),
+            voter_error: self.written_clock_error(),
         };
         let safe = lease.authority().unwrap_or_default();
         self.authority_ms.map_or(safe, Duration::from_millis)
     }
 
-    /// Returns how long stopping may take after authority has ended.
-    fn stop(&self) -> Duration {
-        let has_to_stop = self.guard == Guard::Stop;
-        if has_to_stop { Duration::from_millis(self.stop_ms) } else { Duration::ZERO }
-    }
-
-    /// Returns K, where the watchdog is the enforcer.
+    /// Returns K: by how much a reset may come after the limit of feeding.
     pub(super) fn watchdog_overshoot(&self) -> Duration {
-        match self.guard {
-            Guard::Stop => watchdog::overshoot(self.watchdog(), Duration::ZERO),
-            Guard::Address | Guard::Fence => Duration::ZERO,
-        }
-    }
-
-    const fn watchdog(&self) -> Duration {
-        Duration::from_millis(self.watchdog_ms)
+        Duration::from_millis(if self.has_watchdog() {
+            2 * Self::WATCHDOG_MS + Self::RESET_MS
+        } else {
+            0
+        })
     }
 
     /// Returns how long an agent may take before it is killed.
@@ -269,134 +351,41 @@ impl Setup {
         Duration::from_millis(self.failure_window_ms.unwrap_or(self.heartbeat_ms * 100))
     }
 
-    /// Returns what a node knows of a server whose engine has `config`. Each group has a health
-    /// check, may leave each server twice within the window, and restarts its service once.
-    pub(super) fn node_config(&self, config: &ServerConfig) -> node::Config {
-        let heartbeat = config.timing.heartbeat;
-        let mut service = ServiceConfig::default();
-        (service.has_monitor, service.monitor_interval) = (true, heartbeat.times(8));
-        (service.start_limit, service.restarts) =
-            (Duration::from_micros(self.command_limit()), u32::from(!self.has_replicas));
-        service.set_delegating(self.delegates_starts);
-        let mut check = CheckConfig::default();
-        (check.interval, check.timeout) = (heartbeat.times(8), heartbeat.times(20));
-        (check.rise, check.fall, check.can_watch) = (1, 1, true);
-        check.weight = self.weight;
-        check.set_shared(self.checks_disk);
-        let mut action = node::ActionConfig::default();
-        action.states = lifesign_node::actions::State::ALL.into();
-        let mut replica = ReplicaConfig::default();
-        (replica.has_score, replica.has_follow) = (true, true);
-        replica.monitor_interval = service.monitor_interval;
-        let group = |(number, engine): (u64, &GroupConfig)| {
-            (service.name, service.program) = (1.into(), number.into());
-            let mut group = node::GroupConfig::default();
-            (group.nodes, group.guard, group.with) =
-                (engine.order.to_vec(), self.guard, engine.with);
-            group.hold_off =
-                if let Failback::After(it) = engine.failback { Some(it) } else { None };
-            group.budget = Budget::new(self.failure_window(), 2, 1);
-            group.has_addresses = true;
-            group.watchdog = (self.guard == Guard::Stop).then(|| self.stop());
-            let is_bare = self.is_bare || self.without_services.contains(&config.me.number());
-            group.services = if is_bare { Vec::new() } else { vec![service] };
-            (group.checks, group.requires_ready) = (vec![check], self.requires_ready);
-            group.actions = self.action_us.iter().map(|_| action.clone()).collect();
-            group.replica = self.has_replicas.then_some(replica);
-            if self.has_everywhere {
-                super::everywhere::configure(&mut group, number, service);
-            }
-            group
-        };
-        let mut node = node::Config::default();
-        (node.retry, node.requires_watchdog) = (heartbeat.times(5), true);
-        node.groups = (0..).zip(&config.groups).map(group).collect();
-        self.configure_fences(&mut node, config);
-        node
+    /// Returns a third of a heartbeat: the pace of clients and disks.
+    #[must_use]
+    pub const fn tick(&self) -> Micros {
+        self.heartbeat_ms * 1000 / 3
     }
 
-    fn configure_fences(&self, node: &mut node::Config, config: &ServerConfig) {
-        node.set_fence_delay(self.fence_delay_ms.map(Duration::from_millis));
-        let mut fence = FenceConfig::default();
-        if let Some(link) = LinkId::new(self.links).filter(|_| self.wiring == Some(Wiring::Dongle))
-        {
-            let (manner, limit) = (FenceMethod::Line, Duration::ZERO);
-            fence.devices.push(FenceDevice { manner, level: 0, limit, tells: false });
-            node.dongles =
-                vec![DongleConfig::new(link, config.quorum.nodes(), Duration::from_millis(100))];
-        }
-        if self.has_fence_agents {
-            let (manner, limit) =
-                (FenceMethod::Reboot, Duration::from_micros(self.command_limit()));
-            fence.devices.push(FenceDevice { manner, level: 1, limit, tells: false });
-        }
-        node.fences = vec![fence; self.nodes.into()];
+    /// Returns the `lag_limit` of replicas in milliseconds: 50 ticks, unless that is too short.
+    pub(super) fn lag_limit_ms(&self) -> u64 {
+        (50 * self.heartbeat_ms / 3).max(500)
     }
 
-    pub(super) fn config(&self, me: NodeId) -> ServerConfig {
-        let modules: &[Module] = if self.witnesses > 0 {
-            &[Module::Majority, Module::Witness]
-        } else if self.fence_delay_ms.is_some() {
-            &[Module::Majority, Module::TwoNodes]
-        } else {
-            &[Module::Majority]
-        };
-        let votes = vec![1; self.nodes.into()];
-        let quorum = Quorum::new(&votes, self.witnesses, modules, true).expect("a chain");
-        let nodes: Vec<NodeId> = quorum.nodes().iter().collect();
-        let of = |number| move |relation: &&(u8, u8)| relation.0 == number;
-        let group = |number: u8| {
-            let mut order = nodes.clone();
-            // A follower prefers what its leader prefers.
-            let mut root = number;
-            while let Some((_, leader)) = self.with.iter().find(of(root)) {
-                root = *leader;
-            }
-            order.rotate_left(usize::from(root) % nodes.len());
-            GroupConfig {
-                guard: self.guard,
-                promise: Duration::from_millis(self.promise_ms),
-                authority: self.authority(),
-                order: order.into_iter().collect(),
-                failback: if root == number { self.failback } else { Failback::Off },
-                with: self
-                    .with
-                    .iter()
-                    .find(of(number))
-                    .and_then(|(_, leader)| GroupId::new(*leader)),
-                apart: self
-                    .apart
-                    .iter()
-                    .filter(of(number))
-                    .filter_map(|(_, first)| GroupId::new(*first))
-                    .collect(),
-            }
-        };
-        let heartbeat = Duration::from_millis(self.heartbeat_ms);
-        let timing = Timing {
-            heartbeat,
-            dead: Duration::from_millis(self.dead_ms),
-            longest_promise: Duration::from_millis(self.promise_ms),
-            settle: heartbeat.times(40),
-            dispute: self.fence_delay_ms.map_or_else(|| heartbeat.times(15), |_| PAIR_DISPUTE),
-            offer: heartbeat.times(200),
-        };
-        let networks = (0..self.links).map(|_| LinkClass::Udp);
-        let links = networks.chain(self.wiring.map(|_| LinkClass::Serial)).collect();
-        let groups = (0..self.groups).map(group).collect();
-        let parts: Config =
-            Config { cluster: super::start::CLUSTER, me, quorum, links, timing, groups, digest: 1 };
-        Config::new(parts).expect("a consistent configuration")
+    /// Returns how many servers there are, with the spare ones.
+    #[must_use]
+    pub const fn servers(&self) -> u8 {
+        self.nodes + self.spare_servers
+    }
+
+    /// Returns the members of the first file.
+    pub(super) fn first_members(&self) -> impl Iterator<Item = u8> + use<> {
+        (0..self.nodes).chain(16..16 + self.witnesses)
+    }
+
+    /// Returns the number of the last witness, which is the dongle if there is one.
+    pub(super) const fn last_witness(&self) -> u8 {
+        15 + self.witnesses + self.spare_witnesses
     }
 
     /// Returns what the second cluster on the network is made of.
     pub(super) fn of_neighbours(&self) -> Self {
-        Self { nodes: 2, witnesses: 0, wiring: None, ..self.clone() }
+        Self { nodes: 2, witnesses: 0, wiring: None, has_agreement: false, ..self.clone() }
     }
 
     /// Returns whether the host `number` is a dongle.
     pub(super) fn is_dongle(&self, number: u8) -> bool {
-        (16..32).contains(&number) && self.wiring == Some(Wiring::Dongle)
+        number == self.last_witness() && self.wiring == Some(Wiring::Dongle)
     }
 
     /// Returns how many serial ports the host `number` has.
@@ -406,15 +395,8 @@ impl Setup {
             Some(Wiring::NullModem) => usize::from(number < 2),
             Some(Wiring::Ring) if is_server => 2,
             Some(Wiring::Dongle) if is_server => 1,
-            Some(Wiring::Dongle) => self.nodes.into(),
-            Some(Wiring::Ring) | None => 0,
+            Some(Wiring::Dongle) if self.is_dongle(number) => self.nodes.into(),
+            Some(Wiring::Ring | Wiring::Dongle) | None => 0,
         }
-    }
-
-    /// Returns the serial link of the server `number`, if it has one.
-    pub(super) fn cable(&self, number: u8, keys: &Keyring) -> Option<Cable> {
-        let ports = self.ports(number);
-        let link = LinkId::new(self.links).filter(|_| ports > 0)?;
-        Some(Cable::new(link, ports, keys))
     }
 }

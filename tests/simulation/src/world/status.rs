@@ -1,11 +1,13 @@
 //! Whether what servers say of the cluster is true. Each trial runs on a clone of the world.
 
-use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::group::Guard;
 use lifesign_node::alert::Alert;
 use lifesign_node::outlook::{self, Outlook};
 use lifesign_node::verdict::Verdict;
 
+use super::file::{Check, GroupFile, Text, member_name};
 use super::host::Host;
+use super::programs::read;
 use super::{Daemon, Micros, World};
 use crate::fault::{Fault, Order};
 use crate::oracle::{Rule, Wrong};
@@ -18,16 +20,32 @@ impl World {
     /// what its health check asks for works.
     #[must_use]
     pub fn is_served(&self, group: u8) -> bool {
-        self.serving_hosts(group).any(|host| host.sites[usize::from(group)].is_well(self.now))
+        !self.latest_file().file.groups[usize::from(group)].is_present()
+            || self.serving_hosts(group).any(|host| self.is_well(host, group))
     }
 
-    /// Returns the hosts that serve the group, whatever its health check says.
+    fn is_well(&self, host: &Host, group: u8) -> bool {
+        let check = self.latest_file().file.groups[usize::from(group)].check;
+        check != Some(Check::Process) || host.sites[usize::from(group)].is_well(self.now)
+    }
+
+    /// Returns the hosts that serve the group, whatever its health check says. A service that is
+    /// added to a group which is held waits for its next start.
     pub(super) fn serving_hosts(&self, group: u8) -> impl Iterator<Item = &Host> {
-        self.hosts.iter().take(self.setup.nodes.into()).filter(move |host| {
-            let site = &host.sites[usize::from(group)];
-            host.standstill.is_none()
-                && site.lease.is_some_and(|end| host.local(self.now) < end)
-                && (site.runs || self.setup.is_bare)
+        let written = &self.latest_file().file.groups[usize::from(group)];
+        self.servers().filter(move |host| {
+            let id = host.ids[usize::from(group)];
+            let running =
+                host.process().zip(id).map(|(process, id)| &process.settings.groups[id.index()]);
+            let works = match running {
+                Some(running) => {
+                    let programs = running.services.iter().filter_map(|it| read(&it.start.words));
+                    programs.into_iter().all(|(program, _)| host.works(program))
+                }
+                None => written.own_services().all(|service| host.works(service.program)),
+            };
+            works
+                && written.addresses.iter().all(|address| host.answers(*address, self.now))
                 && self.is_reachable(host.number, group)
         })
     }
@@ -45,14 +63,16 @@ impl World {
         if settled.daemons().any(|it| has_fenced_within(it, reboot)) {
             settled.run_for(reboot);
         }
+        if let Some(what) = settled.stale_plan() {
+            return self.blame(Rule::FreshPlan, format!("{what}:{}", settled.told()));
+        }
         let good: Vec<&Daemon> =
             settled.daemons().filter(|it| it.verdict() == Verdict::Good).collect();
-        let groups = || GroupId::all().take(self.setup.groups.into());
-        let unserved =
-            groups().find(|group| !good.is_empty() && !settled.is_served(group.number()));
+        let groups = || 0..self.setup.groups;
+        let unserved = groups().find(|group| !good.is_empty() && !settled.is_served(*group));
         let mut wrong = unserved.map(|group| (group, "is not served under GOOD".to_owned()));
         // Frames of version 1 have no room for evidence.
-        let has_way = self.setup.links > 0 || self.setup.has_names;
+        let has_way = self.setup.links > 0 || self.setup.has_names || self.setup.has_agreement;
         let is_proved = !good.is_empty() && self.setup.without_rehearsal.is_empty() && has_way;
         if is_proved && good.len() < settled.daemons().count() {
             let said: Vec<_> =
@@ -60,32 +80,43 @@ impl World {
             return self
                 .blame(Rule::GoodIsServed, format!("servers say {said:?}:{}", settled.told()));
         }
-        let is_promised = is_proved && self.has_failover();
-        for holder in 0..self.setup.nodes {
-            let is_survived = |group: &GroupId| {
-                good.iter().any(|node| {
-                    outlook::holder(node.engine(), *group).is_some_and(|it| it.number() == holder)
-                        && (is_promised
-                            || matches!(node.outlook(*group), Some(Outlook::Successor(_, None))))
-                })
-            };
-            let survived: Vec<GroupId> = groups().filter(is_survived).collect();
+        let is_promised = is_proved && settled.has_failover();
+        for holder in 0..self.setup.servers() {
+            let is_survived =
+                |group: &u8| settled.is_called_survivable(holder, *group, is_promised);
+            let survived: Vec<u8> = groups().filter(is_survived).collect();
             let lost = settled.lost_with(holder, &survived);
             wrong = wrong.or_else(|| {
                 lost.map(|it| (it, format!("is lost with {holder}, against the status")))
             });
         }
         if let Some((group, what)) = wrong {
-            let what = format!("group {} {what}:{}", group.number(), settled.told());
+            let what = format!("group {group} {what}:{}", settled.told());
             self.blame(Rule::GoodIsServed, what);
         }
+    }
+
+    /// Returns whether a server that says GOOD takes `holder` for the holder of a group, and says
+    /// that its crash would be survived. GOOD alone says so where that `is_promised`.
+    fn is_called_survivable(&self, holder: u8, group: u8, is_promised: bool) -> bool {
+        self.servers().any(|host| {
+            let (Some(process), Some(id)) = (host.process(), host.ids[usize::from(group)]) else {
+                return false;
+            };
+            let held_by = outlook::holder(process.node.engine(), id);
+            process.node.verdict() == Verdict::Good
+                && held_by == process.settings.node(&member_name(holder))
+                && held_by.is_some()
+                && (is_promised
+                    || matches!(process.node.outlook(id), Some(Outlook::Successor(_, None))))
+        })
     }
 
     /// Lets the health checks of a repaired clone pass. Soon every group must be served and every
     /// server say GOOD, unless one names the command that it waits for.
     pub fn try_recovery(&mut self) {
         let mut world = self.clone();
-        for host in 0..self.setup.nodes {
+        for host in 0..self.setup.servers() {
             world.apply(&Fault::Order { host, group: None, order: Order::Ready });
         }
         let asks_operator = |node: &Daemon| {
@@ -104,7 +135,14 @@ impl World {
         if !world.run_until(self.convergence() + NEWS, is_good) {
             let said: Vec<_> = world
                 .daemons()
-                .map(|node| (node.verdict(), node.alerts(), node.conditions()))
+                .map(|node| {
+                    (
+                        node.verdict(),
+                        node.alerts(),
+                        node.engine().change_obstacle(),
+                        node.conditions(),
+                    )
+                })
                 .collect();
             self.blame(
                 Rule::Recovers,
@@ -115,19 +153,23 @@ impl World {
 
     /// Returns whether the configuration lets every group survive the crash of any server.
     fn has_failover(&self) -> bool {
-        let setup = &self.setup;
-        setup.nodes > 1
-            && setup.nodes + setup.witnesses > 2
-            && setup.apart.is_empty()
-            && (setup.guard != Guard::Fence || setup.has_fence_agents)
+        let Text { file, loaded } = &**self.latest_file();
+        let witnesses = file.witnesses.len() + usize::from(file.has_quorum_disk);
+        let is_free = |group: &GroupFile| group.apart.is_empty() && group.remote.is_empty();
+        file.servers.len() > 1
+            && file.servers.len() + witnesses > 2
+            && loaded.settings.nodes.iter().all(|node| node.votes == 1)
+            && file.groups.iter().all(is_free)
+            && (self.setup.has_fence_agents
+                || file.groups.iter().all(|it| it.guard != Guard::Fence))
     }
 
     /// Returns one of `groups` that is not served in time after a clone has lost `host`.
-    fn lost_with(&self, host: u8, groups: &[GroupId]) -> Option<GroupId> {
+    fn lost_with(&self, host: u8, groups: &[u8]) -> Option<u8> {
         groups.first()?;
         let mut world = self.clone();
         world.crash(host);
-        let lost = |world: &Self| groups.iter().copied().find(|it| !world.is_served(it.number()));
+        let lost = |world: &Self| groups.iter().copied().find(|it| !world.is_served(*it));
         world.run_until(self.convergence() + NEWS, |world| lost(world).is_none());
         lost(&world)
     }
@@ -148,7 +190,7 @@ impl World {
     }
 
     pub(super) fn daemons(&self) -> impl Iterator<Item = &Daemon> {
-        (0..self.setup.nodes).filter_map(|number| self.daemon(number))
+        self.latest_file().file.servers.iter().filter_map(|number| self.daemon(*number))
     }
 
     pub(super) fn blame(&mut self, rule: Rule, what: String) {

@@ -134,7 +134,9 @@ fn maintenance_keeps_down_only_services_that_must_not_run_twice() {
         ]
         .map(|case| (pair, case))
     }) {
-        let mut world = in_maintenance(Setup { guard, is_bare, ..pair.clone() });
+        // That guard needs some service.
+        let has_everywhere = is_bare && guard == Guard::Stop;
+        let mut world = in_maintenance(Setup { guard, is_bare, has_everywhere, ..pair.clone() });
         say(&mut world, 0, order);
         expect_service(&mut world);
         world.run_for(8000 * MS);
@@ -176,7 +178,8 @@ fn a_guarded_service_that_is_stopped_and_started_by_hand_runs_once() {
 
 /// Returns three nodes in maintenance, whose guarded service was moved by hand to the last one.
 fn with_moved_service(phase: u64) -> World {
-    let mut world = in_maintenance(Setup { guard: Guard::Stop, ..Setup::standard(3, 0) });
+    let setup = Setup { stop_ms: 1600, watchdog: Some(false), ..Setup::standard(3, 0) };
+    let mut world = in_maintenance(Setup { guard: Guard::Stop, ..setup });
     say(&mut world, 0, Order::Failed);
     world.run_for(2000 * MS);
     world.start_by_hand(2, 0);
@@ -196,7 +199,7 @@ fn a_service_that_was_moved_by_hand_is_stopped_before_lifesign_starts_it() {
         world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::Slow(1500 * MS) });
         end(&mut world);
         world.run_for(6000 * MS);
-        safe(&world);
+        assert_eq!(world.verdicts(), [], "{}", world.told());
         assert!(world.is_served(0), "{}", world.told());
     }
 }
@@ -207,7 +210,7 @@ fn a_moved_service_that_does_not_stop_is_named_and_not_started_again() {
     world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::FailStop });
     say(&mut world, 0, Order::Resume);
     world.run_for(30_000 * MS);
-    safe(&world);
+    assert_eq!(world.verdicts(), [], "{}", world.told());
     let links = Input::Links(LinkId::new(0).into_iter().collect());
     world.command(0, |node, now| node.handle(links, now));
     let advice = world.daemon(0).unwrap().advice(true)[0];

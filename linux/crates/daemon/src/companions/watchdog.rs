@@ -6,10 +6,10 @@ use std::io;
 use lifesign_control::report::{WatchdogReport, WatchdogResetReport};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::{Config, Group};
+use lifesign_host::config::Config;
 use lifesign_host::process::watchdog::Limit;
-use lifesign_host::process::watchdog::feeder::{self, Facts, Keeper, Plan, State};
-use lifesign_host::process::watchdog::note::{self, Note};
+use lifesign_host::process::watchdog::feeder::{self, Facts, Keeper, Plan, State, decisions};
+use lifesign_host::process::watchdog::note::Note;
 use lifesign_node::input::Input;
 use lifesign_node::watchdog;
 use lifesign_os::log::Level;
@@ -41,25 +41,13 @@ struct Device {
     last: Option<Note>,
 }
 
-/// Forks what feeds the watchdog of node `me`, if it has one. A group may need it at any time.
+/// Forks what feeds the watchdog of node `me`, if it has one.
 ///
 /// # Errors
 /// As [`feeder::part`].
 pub(crate) fn part(settings: &Config, me: NodeId) -> io::Result<Option<(Plan, feeder::Parted)>> {
-    let Some(plan) = plan(settings, me) else { return Ok(None) };
+    let Some(plan) = decisions::plan(settings, me) else { return Ok(None) };
     Ok(Some((plan.clone(), feeder::part(plan)?)))
-}
-
-fn plan(settings: &Config, me: NodeId) -> Option<Plan> {
-    let watchdog = settings.watchdog.as_ref()?;
-    let device = watchdog.device(me)?.to_owned();
-    Some(Plan {
-        device,
-        timeout: watchdog.timeout,
-        overshoot: watchdog.overshoot(),
-        groups: settings.groups.iter().map(|group| group.name.clone()).collect(),
-        note: note::path(&settings.state_dir, &settings.name_of(me)),
-    })
 }
 
 impl Device {
@@ -145,8 +133,7 @@ impl Watchdog {
     /// returns how it is. Until then, one that an earlier start has left counting goes on doing so.
     pub(crate) fn open(&mut self, settings: &Config, me: NodeId) -> watchdog::Device {
         if let Some(device) = &mut self.device {
-            let is_needed = |group: &Group| group.watchdog && group.prefer.contains(&me);
-            device.is_claimed |= settings.groups.iter().any(is_needed);
+            device.is_claimed |= decisions::is_needed(settings, me);
         }
         self.repeat_order();
         self.device.as_ref().map_or(watchdog::Device::Unusable, Device::condition)

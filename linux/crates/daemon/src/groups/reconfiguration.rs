@@ -103,7 +103,8 @@ impl Groups {
                 let events = [Alert::Disputed(id), Alert::Unguarded(id), Alert::Addresses(id)];
                 node.journal.end(|alert| events.contains(alert));
             }
-            self.revise_services(id, &node.settings);
+            self.started.take_up(id, &node.settings);
+            self.tell_started();
             if old.callers.refresh != new.callers.refresh {
                 // The group is there, as it has a number.
                 let _known = self.addresses.refresh(id.index(), &new.callers.refresh);

@@ -1,6 +1,7 @@
 //! What people are told of the actions of groups.
 
 use lifesign_core::group::GroupId;
+use lifesign_host::process::commands;
 use lifesign_node::effect::Job;
 use lifesign_node::input::{Outcome, Said};
 
@@ -28,6 +29,6 @@ pub(crate) fn tell_ended(job: Job, (outcome, said): (Outcome, &Said), node: &mut
 
 fn name(job: Job, node: &Node) -> Option<(GroupId, String)> {
     let Job::Action(id, action, state) = job else { return None };
-    let program = node.action(id, action)?.command.program();
+    let program = commands::action(&node.settings, id, action)?.command.program();
     Some((id, format!("{}: the {} action {program}", node.group_name(id.index()), state.word())))
 }

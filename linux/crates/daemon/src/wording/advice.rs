@@ -1,4 +1,4 @@
-//! What an operator should do, in words. The operator of the cluster simulator does the same.
+//! What an operator should do, in words. The operator of the simulator does the same.
 
 use std::path::Path;
 

@@ -13,7 +13,7 @@ use crate::config::numbers::Numbers;
 use crate::state::active_config::{Agreed, LastRead, Memory, Text};
 
 /// The settings with which this server starts.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Outset {
     pub me: NodeId,
     pub in_force: Known,

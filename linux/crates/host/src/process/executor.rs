@@ -17,11 +17,13 @@
 
 mod attempt;
 pub mod backlog;
+pub mod ending;
 pub mod identity;
 pub mod message;
 mod running;
 pub mod secret;
 pub mod server;
+pub mod table;
 pub mod work;
 
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};

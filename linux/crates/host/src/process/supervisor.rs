@@ -10,6 +10,7 @@
 //! A daemon that is alive but frozen keeps its services. Only its routes are withdrawn when their
 //! time is over.
 
+pub mod cleanup;
 pub mod farewell;
 mod overdue;
 mod routing;
@@ -34,11 +35,13 @@ use lifesign_os::log::{Level, Logger};
 use lifesign_os::socket_pair::receive_packet;
 use lifesign_os::{clock, realtime, sys};
 
+use self::cleanup::{Cleanup, Left, Step};
 use self::overdue::{Ends, Overdue};
 use self::update::{Untold, Update};
 use crate::process::executor::{self, Executor};
-use crate::process::teardown::{Unstopped, stop_all};
+use crate::process::teardown::stop_all;
 use crate::process::watchdog::feeder::Feeding;
+use crate::process::watchdog::feeder::decisions::Verdict;
 use crate::state::started::{Record, Started};
 
 /// What the daemon tells its supervisor.
@@ -114,46 +117,20 @@ impl Tools {
 
     /// Stops all services, with a new executor whenever one ends. Returns how that logs.
     fn stop_services(&mut self) -> (Left, Option<Logger>) {
-        let (mut logger, mut attempts) = (self.replace_executor(), 1..ATTEMPTS);
+        let mut cleanup = Cleanup::new(std::mem::take(&mut self.groups));
+        let (mut step, mut logger) = (cleanup.begin(), None);
         loop {
-            let left = self.stop_once();
-            if !left.is_any || !self.executor.is_gone() || attempts.next().is_none() {
-                return (left, logger);
-            }
-            logger = self.replace_executor().or(logger);
-        }
-    }
-
-    /// Stops what the daemon has told of, and then what only its record has.
-    fn stop_once(&mut self) -> Left {
-        let Self { groups, node, executor, record, .. } = self;
-        let mut left = Left::default();
-        groups.iter_mut().filter(|group| group.token.is_none()).for_each(|it| it.services.clear());
-        left.add(&stop_all(groups, node, executor, record.as_ref()));
-        if let Some(record) = record.as_ref().filter(|_| !left.is_any) {
-            let found = record.load();
-            left.add(&stop_all(&found.groups, node, executor, Some(record)));
-            left.is_any |= found.error.is_some();
-        }
-        left
-    }
-}
-
-/// What may still run when the supervisor is done.
-#[derive(Debug, Default)]
-struct Left {
-    is_any: bool,
-    /// Why the machine has to be reset because of that, if it has to be.
-    reason_to_bite: Option<String>,
-}
-
-impl Left {
-    fn add(&mut self, unstopped: &[Unstopped<'_>]) {
-        self.is_any |= !unstopped.is_empty();
-        let mut groups = unstopped.iter().map(|service| &service.group.terms);
-        if let Some(group) = groups.find(|group| group.watchdog) {
-            let why = format!("the daemon had ended, and {} did not stop", group.name);
-            self.reason_to_bite = Some(why);
+            step = match step {
+                Step::Stop(groups) => {
+                    logger = self.replace_executor().or(logger);
+                    let stops =
+                        stop_all(groups, &self.node, &mut self.executor, self.record.as_ref());
+                    cleanup.handle_stopped(&stops, self.executor.is_gone())
+                }
+                Step::Read => cleanup
+                    .handle_record(self.record.as_ref().map(Record::load).unwrap_or_default()),
+                Step::End(left) => return (left, logger),
+            };
         }
     }
 }
@@ -261,8 +238,6 @@ impl Supervisor {
     }
 }
 
-/// With how many executors the supervisor tries to stop the services.
-const ATTEMPTS: u32 = 8;
 /// A word is a frame and a few bytes.
 const WORD_LEN_MAX: usize = 2048;
 
@@ -296,7 +271,7 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
     routing.delete_all(log);
     let (left, own) = tools.stop_services();
     let log = own.as_ref().unwrap_or(log);
-    let is_stopped = !left.is_any;
+    let is_stopped = left.is_nothing();
     if taken.is_ok() && is_stopped {
         farewell::bid(&tools.links, &[&heard.witness_farewells[..], &heard.farewells].concat());
     }
@@ -321,9 +296,9 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
             format_args!("the daemon is dead; {error}: the kernel lease silences its virtual IPs"),
         ),
     }
-    match (&tools.feeding, left.reason_to_bite) {
-        (Some(feeding), Some(why)) => feeding.leave(&why),
-        (Some(feeding), None) => feeding.disarm(),
+    match (&tools.feeding, left.verdict()) {
+        (Some(feeding), Verdict::Leave(why)) => feeding.leave(&why),
+        (Some(feeding), Verdict::Disarm) => feeding.disarm(),
         (None, _) => {}
     }
     if is_taken && let Err(error) = tools.take_down.remove_lease() {
@@ -373,27 +348,6 @@ fn listen(
                 overdue.withdraw(clock::now());
             }
             Err(_) => return heard,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::config::sample::example;
-    use crate::state::started::Terms;
-
-    #[test]
-    fn what_needs_the_watchdog_and_runs_on_is_left_to_it() {
-        let service = &example().groups[0].services[0];
-        for watchdog in [false, true] {
-            let group =
-                Started { terms: Terms { watchdog, ..Terms::default() }, ..Started::default() };
-            let mut left = Left::default();
-            left.add(&[]);
-            assert!(!left.is_any && left.reason_to_bite.is_none(), "all has stopped");
-            left.add(&[Unstopped { index: 0, group: &group, service }]);
-            assert!(left.is_any && left.reason_to_bite.is_some() == watchdog);
         }
     }
 }

@@ -55,6 +55,21 @@ fn what_is_this_servers_own_is_in_force_at_once() {
 }
 
 #[test]
+fn a_removed_group_keeps_its_services_while_it_is_up() {
+    let second = "[[group]]\nname = \"db\"\naddresses = [\"10.77.0.101/24\"]\n\
+        [[group.service]]\nname = \"db\"\nstart = [\"/bin/up\"]\nstop = [\"/bin/down\"]\n";
+    let (in_force, next) = (parse(&format!("{EXAMPLE}{second}")), parse(EXAMPLE));
+    let groups = |up: GroupSet| {
+        let me = in_force.node("alpha").unwrap();
+        let here = Circumstances { me, up, overshoot: OVERSHOOT, authorities: &[] };
+        Change::agreed(&in_force, &next, &here).settings.groups
+    };
+    assert_eq!(groups(GroupSet::first(1)), next.groups);
+    let kept = Group { addresses: Vec::new(), ..in_force.groups[1].clone() };
+    assert_eq!(groups(GroupSet::first(2)), [next.groups[0].clone(), kept]);
+}
+
+#[test]
 fn what_all_must_agree_upon_stays_and_is_named_with_what_it_needs() {
     use Needs::{ClusterStop, Restart, RestartOfEach};
     let another = "[[group]]\nname = \"db\"\naddresses = [\"10.77.0.101/24\"]\n[[group]]\n\

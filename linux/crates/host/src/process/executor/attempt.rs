@@ -19,6 +19,7 @@ use nix::sys::eventfd::EventFd;
 
 use super::message::{Outcome, Run, Secret};
 use super::running::{Prepared, Remains, Running};
+use super::table;
 
 /// How soon a command is tried again.
 const AGAIN: Duration = Duration::from_millis(50);
@@ -86,29 +87,22 @@ impl Readers {
     }
 }
 
-impl Attempt {
-    pub(super) const fn new(run: Run, now: Instant) -> Self {
-        Self { run, asked: now, stage: Stage::Due(now), is_cancelled: false, obstacle: None }
+impl table::Attempt for Attempt {
+    fn run(&self) -> &Run {
+        &self.run
     }
 
-    pub(super) const fn is_stop(&self) -> bool {
-        self.run.ties.stops.is_some()
-    }
-
-    /// Returns whether it is the stop that `run` asks for.
-    pub(super) fn is_same_stop(&self, run: &Run) -> bool {
-        let is_same = self.run.ties == run.ties;
-        self.is_stop()
-            && !self.is_cancelled
-            && is_same
-            && self.run.command.arguments == run.command.arguments
-    }
-
-    pub(super) fn cancel(&mut self, now: Instant) {
+    fn cancel(&mut self, now: Instant) {
         self.is_cancelled = true;
         if let Stage::Running(running) = &mut self.stage {
             running.cancel(now);
         }
+    }
+}
+
+impl Attempt {
+    pub(super) const fn new(run: Run, now: Instant) -> Self {
+        Self { run, asked: now, stage: Stage::Due(now), is_cancelled: false, obstacle: None }
     }
 
     /// Does what is due, and returns how the command has ended if it has.

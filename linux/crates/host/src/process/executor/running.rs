@@ -18,6 +18,7 @@ use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
 use nix::unistd::Pid;
 
 use super::super::output::plain;
+use super::ending::{Ending, Step};
 use super::message::{Command, Outcome};
 use super::secret::{self, Told, Veil};
 use super::{INPUT_LEN_MAX, OUTPUT_LEN_MAX, PATH};
@@ -38,8 +39,7 @@ pub(super) struct Running {
     tail_len_max: usize,
     veil: Veil,
     ends_all: bool,
-    grace: Duration,
-    stage: Stage,
+    ending: Ending,
     lifeline: Option<Lifeline>,
 }
 
@@ -95,17 +95,6 @@ fn input(bytes: &[u8]) -> io::Result<OwnedFd> {
     Ok(reader.into())
 }
 
-/// How far the ending of a command has come.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Stage {
-    /// It may run until then.
-    Free { until: Instant },
-    /// Its process group was sent SIGTERM, and gets SIGKILL then.
-    Asked { until: Instant, verdict: Outcome },
-    /// Its process group was sent SIGKILL; it is given up then.
-    Killed { until: Instant, verdict: Outcome },
-}
-
 impl Running {
     /// Starts a command in a process group of its own. Its time counts from `since`.
     ///
@@ -148,8 +137,7 @@ impl Running {
             tail_len_max: tail_len_max.min(OUTPUT_LEN_MAX),
             veil: told.veil,
             ends_all: command.stays || command.ends_all,
-            grace,
-            stage: Stage::Free { until: command.deadline(since) },
+            ending: Ending::new(command.deadline(since), grace),
             lifeline: None,
         })
     }
@@ -161,8 +149,8 @@ impl Running {
 
     /// Asks the command's process group to end, unless that has been done already.
     pub(super) fn cancel(&mut self, now: Instant) {
-        if matches!(self.stage, Stage::Free { .. }) {
-            self.ask(Outcome::Cancelled, now);
+        if self.ending.cancel(now).is_some() {
+            self.ask();
         }
     }
 
@@ -172,19 +160,12 @@ impl Running {
         if has_exited(self.child.process) {
             return Some(self.reap());
         }
-        match self.stage.clone() {
-            Stage::Free { until } if now.has_reached(until) => {
-                self.ask(Outcome::TimedOut, now);
-                None
-            }
-            Stage::Asked { until, verdict } if now.has_reached(until) => {
-                self.signal(Signal::SIGKILL);
-                self.stage = Stage::Killed { until: now + PATIENCE, verdict };
-                None
-            }
-            Stage::Killed { until, .. } if now.has_reached(until) => Some(Ok(Outcome::Unkillable)),
-            Stage::Free { .. } | Stage::Asked { .. } | Stage::Killed { .. } => None,
+        match self.ending.poll(now)? {
+            Step::Ask => self.ask(),
+            Step::Kill => self.signal(Signal::SIGKILL),
+            Step::GiveUp => return Some(Ok(Outcome::Unkillable)),
         }
+        None
     }
 
     /// Returns the end of what the command has written, and forgets it.
@@ -197,12 +178,8 @@ impl Running {
     }
 
     /// Returns when [`step`](Self::step) next has work, if neither output nor exit comes first.
-    pub(super) fn poll_timeout(&self) -> Instant {
-        match self.stage {
-            Stage::Free { until } | Stage::Asked { until, .. } | Stage::Killed { until, .. } => {
-                until
-            }
-        }
+    pub(super) const fn poll_timeout(&self) -> Instant {
+        self.ending.poll_timeout()
     }
 
     /// Returns the descriptors whose readability [`step`](Self::step) wants to hear of.
@@ -217,11 +194,10 @@ impl Running {
         Remains { unreaped, output: self.is_output_open.then_some(self.output) }
     }
 
-    fn ask(&mut self, verdict: Outcome, now: Instant) {
+    fn ask(&self) {
         self.signal(Signal::SIGTERM);
         // A process that was stopped does not see the signal before it goes on.
         self.signal(Signal::SIGCONT);
-        self.stage = Stage::Asked { until: now + self.grace, verdict };
     }
 
     /// Signals the group. Its number stays ours until the first process of it is reaped.
@@ -252,7 +228,7 @@ impl Running {
     }
 
     fn reap(&mut self) -> io::Result<Outcome> {
-        if self.ends_all || !matches!(self.stage, Stage::Free { .. }) {
+        if self.ends_all || self.ending.verdict().is_some() {
             // What is left of the group goes with its first process, while the number is ours.
             self.signal(Signal::SIGKILL);
         }
@@ -261,7 +237,7 @@ impl Running {
         if let Some(error) = self.child.refusal() {
             return Err(error);
         }
-        if let Stage::Asked { verdict, .. } | Stage::Killed { verdict, .. } = &self.stage {
+        if let Some(verdict) = self.ending.verdict() {
             return Ok(verdict.clone());
         }
         Ok(match status {
@@ -319,8 +295,6 @@ pub(crate) fn has_exited(child: Pid) -> bool {
     !matches!(waitid(Id::Pid(child), flags), Ok(WaitStatus::StillAlive))
 }
 
-/// How long a killed process may take to disappear before it is reported as unkillable.
-const PATIENCE: Duration = Duration::from_millis(5000);
 /// The most reads of a command's output at one wake-up.
 const READS_MAX: usize = 64;
 

@@ -24,6 +24,7 @@ use nix::unistd::Pid;
 use super::MESSAGE_LEN_MAX;
 use super::attempt::{Attempt, Ended, Readers};
 use super::message::{Reply, Request, Run, Ties};
+use super::table::{Owner, Table};
 use super::work::{self, Work, Worker};
 
 /// Serves `clients` until all of them have closed their end, ends all but the stops of services,
@@ -52,7 +53,7 @@ pub fn serve_with(clients: Vec<OwnedFd>, work: Work) -> std::io::Result<()> {
     let (files, writer) = Queue::start("files", &worker)?;
     let mut server = Server {
         clients: clients.into_iter().map(Client::new).collect(),
-        commands: Vec::new(),
+        commands: Table::default(),
         unreaped: Vec::new(),
         lingering: VecDeque::new(),
         most_lingering: open_files::obtainable() / 4,
@@ -74,7 +75,7 @@ pub fn serve_with(clients: Vec<OwnedFd>, work: Work) -> std::io::Result<()> {
         server.collect_results();
         server.send_replies();
         if server.clients.iter().all(|client| client.socket.is_none()) {
-            server.cancel_all(now);
+            server.commands.cancel_all(now);
         }
     }
     drop(server);
@@ -85,7 +86,7 @@ pub fn serve_with(clients: Vec<OwnedFd>, work: Work) -> std::io::Result<()> {
 
 struct Server {
     clients: Vec<Client>,
-    commands: Vec<Owned>,
+    commands: Table<Attempt>,
     unreaped: Vec<Pid>,
     /// Output of commands that have ended, still open because a service that they started holds
     /// it: kept and emptied, so that a service that writes to it is not killed for it.
@@ -99,12 +100,6 @@ struct Server {
     replies: Receiver<(usize, Reply)>,
     /// Readable when a thread has done something.
     ready: Arc<EventFd>,
-}
-
-struct Owned {
-    client: usize,
-    id: u32,
-    attempt: Attempt,
 }
 
 struct Client {
@@ -143,7 +138,7 @@ impl Server {
             interest.set(PollFlags::POLLOUT, !client.replies.is_empty());
             descriptors.push(PollFd::new(socket.as_fd(), interest));
         }
-        let outputs = self.commands.iter().flat_map(|owned| owned.attempt.descriptors());
+        let outputs = self.commands.attempts().flat_map(Attempt::descriptors);
         let lingering = self.lingering.iter().map(AsFd::as_fd);
         descriptors.extend(outputs.chain(lingering).map(|fd| PollFd::new(fd, PollFlags::POLLIN)));
         // The one failure that can occur, being out of memory, is one to be slow in.
@@ -155,7 +150,7 @@ impl Server {
     }
 
     fn timeout(&self) -> PollTimeout {
-        let deadline = self.commands.iter().map(|owned| owned.attempt.poll_timeout()).min();
+        let deadline = self.commands.attempts().map(Attempt::poll_timeout).min();
         let unreaped = (!self.unreaped.is_empty()).then_some(UNREAPED_PERIOD);
         let left = deadline.map(|deadline| deadline.since(clock::now()));
         left.into_iter().chain(unreaped).min().map_or(PollTimeout::NONE, clock::ending_within)
@@ -187,13 +182,7 @@ impl Server {
         match request {
             Request::Run { id, command } => {
                 let run = Run { command, ties };
-                let mut others = self.commands.iter_mut().filter(|owned| owned.client != client);
-                match others.find(|owned| owned.attempt.is_same_stop(&run)) {
-                    Some(owned) => (owned.client, owned.id) = (client, id),
-                    None => {
-                        self.commands.push(Owned { client, id, attempt: Attempt::new(run, now) });
-                    }
-                }
+                self.commands.run(Owner { client, id }, run, |run| Attempt::new(run, now));
             }
             Request::Persist { id, path, contents } => self.files.push(client, move |_| {
                 let failure = persist(Path::new(&path), &contents).err().map(|mut text| {
@@ -209,37 +198,26 @@ impl Server {
                 let result = destroy::destroy(&services).map_err(|error| error.to_string());
                 Reply::Destroyed { id, result }
             }),
-            Request::Cancel { id } => {
-                let mut own = self.commands.iter_mut().filter(|owned| owned.client == client);
-                if let Some(owned) = own.find(|owned| owned.id == id) {
-                    owned.attempt.cancel(now);
-                }
-            }
-            Request::CancelAll => self.cancel_all(now),
+            Request::Cancel { id } => self.commands.cancel(Owner { client, id }, now),
+            Request::CancelAll => self.commands.cancel_all(now),
             Request::Work { id, order } => self.worker.begin(client, id, order),
-        }
-    }
-
-    fn cancel_all(&mut self, now: Instant) {
-        for owned in self.commands.iter_mut().filter(|owned| !owned.attempt.is_stop()) {
-            owned.attempt.cancel(now);
         }
     }
 
     fn step_commands(&mut self, readable: &BTreeSet<RawFd>) {
         let now = clock::now();
-        self.commands.retain_mut(|Owned { client, id, attempt }| {
+        self.commands.step(|Owner { client, id }, attempt| {
             let has_news = attempt.descriptors().any(|fd| readable.contains(&fd.as_raw_fd()));
             let is_due = has_news || attempt.is_due(now);
             let ended = is_due.then(|| attempt.step(&mut self.readers, now)).flatten();
-            let Some(Ended { outcome, output, took, remains }) = ended else { return true };
-            if self.clients[*client].socket.is_some() {
-                let reply = Reply::Done { id: *id, outcome, output, took_us: took.as_micros() };
-                self.clients[*client].replies.push_back(reply);
+            let Some(Ended { outcome, output, took, remains }) = ended else { return false };
+            if self.clients[client].socket.is_some() {
+                let reply = Reply::Done { id, outcome, output, took_us: took.as_micros() };
+                self.clients[client].replies.push_back(reply);
             }
             self.unreaped.extend(remains.unreaped);
             self.lingering.extend(remains.output);
-            false
+            true
         });
     }
 

@@ -15,18 +15,14 @@ use serde::{Deserialize, Serialize};
 use super::farewell::Way;
 use super::overdue::Overdue;
 use super::{Supervisor, Word};
-use crate::config::Service;
-use crate::state::started::{Started, Terms};
+use crate::process::started_services::Change;
+use crate::state::started::Started;
 
 /// One thing that is otherwise from now on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Update {
-    /// The services of a group are stopped on these terms.
-    Terms { group: u8, terms: Terms },
-    /// A group has no more than so many services.
-    Count { group: u8, count: usize },
-    /// A service of a group is another, or is stopped in another way.
-    Service { group: u8, at: usize, service: Box<Service> },
+    /// Something of the services of a group.
+    Services(Change),
     /// A farewell goes over a link in another way.
     Way { link: u8, way: Way },
     /// These are all service addresses.
@@ -44,23 +40,7 @@ impl Update {
         overdue: &mut Overdue<'_>,
     ) {
         match self {
-            Self::Terms { group, terms } => {
-                if let Some(group) = groups.get_mut(usize::from(group)) {
-                    group.terms = terms;
-                }
-            }
-            Self::Count { group, count } => {
-                if let Some(group) = groups.get_mut(usize::from(group)) {
-                    group.services.truncate(count);
-                }
-            }
-            Self::Service { group, at, service } => {
-                let Some(group) = groups.get_mut(usize::from(group)) else { return };
-                match group.services.get_mut(at) {
-                    Some(known) => *known = *service,
-                    None => group.services.push(*service),
-                }
-            }
+            Self::Services(change) => change.apply(groups),
             Self::Way { link, way } => {
                 if let Some(known) = links.get_mut(usize::from(link)) {
                     *known = way;
@@ -98,22 +78,9 @@ impl Untold {
 }
 
 impl Supervisor {
-    /// Says that no more than so many of a group's first services may run.
-    pub fn set_count(&mut self, group: GroupId, count: usize) {
-        self.untold.push(Update::Count { group: group.number(), count });
-        self.tell_rest();
-    }
-
-    /// Says on which terms the services of a group are stopped from now on.
-    pub fn set_terms(&mut self, group: GroupId, terms: Terms) {
-        self.untold.push(Update::Terms { group: group.number(), terms });
-        self.tell_rest();
-    }
-
-    /// Says how a service of a group is stopped from now on.
-    pub fn set_service(&mut self, group: GroupId, at: usize, service: &Service) {
-        let service = Box::new(service.clone());
-        self.untold.push(Update::Service { group: group.number(), at, service });
+    /// Says what has changed of the services that have to be stopped.
+    pub fn change(&mut self, change: Change) {
+        self.untold.push(Update::Services(change));
         self.tell_rest();
     }
 

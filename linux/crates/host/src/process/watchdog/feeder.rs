@@ -5,6 +5,7 @@
 //! stopped. If both are dead and a service may still be up, the feeder leaves it to the device to
 //! reset the machine. Files are written by a thread of its own, since a disk may be slow.
 
+pub mod decisions;
 mod work;
 
 use std::io;

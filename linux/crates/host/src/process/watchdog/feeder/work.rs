@@ -12,18 +12,11 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{MsgFlags, recv, send};
 use nix::unistd::Pid;
 
+use super::decisions::{self, Decisions, Switch, Verdict};
 use super::{DISARM, Facts, Feeder, Plan, STATE_LEN_MAX, State, Told};
 use crate::process::watchdog::device::{self, Device, TWOFOLD};
 use crate::process::watchdog::note::Scribe;
 use crate::process::watchdog::{Bowl, Limit};
-
-/// What is to become of the device in the end.
-enum Verdict {
-    /// Everything has stopped.
-    Disarm,
-    /// Something has not, because of this.
-    Leave(String),
-}
 
 /// What the feeder works with.
 pub(super) struct Work {
@@ -32,16 +25,13 @@ pub(super) struct Work {
     /// The daemon's process, by a descriptor and by its number.
     daemon: (Option<OwnedFd>, Pid),
     logger: Arc<Logger>,
-    /// How many orders have been carried out.
-    orders: u32,
+    decisions: Decisions,
     /// The daemon's socket, until the daemon is dead.
     socket: Option<OwnedFd>,
     /// The supervisor's, until it is dead.
     supervisor: Option<OwnedFd>,
     scribe: Scribe,
     device: Option<(Device, Facts)>,
-    is_wanted: bool,
-    is_counting: bool,
     is_withheld: bool,
     opened_first: Instant,
     open_at: Instant,
@@ -59,12 +49,10 @@ impl Work {
             bowl,
             daemon: (sys::open_process(daemon).ok(), daemon),
             logger,
-            orders: 0,
+            decisions: Decisions::default(),
             socket: Some(socket),
             supervisor: Some(supervisor),
             device: None,
-            is_wanted: false,
-            is_counting: false,
             is_withheld: false,
             opened_first: now,
             open_at: now,
@@ -106,25 +94,16 @@ impl Work {
             Some(Ok(_) | Err(_)) => self.supervisor = None,
             None => {}
         }
-        if self.socket.is_some() {
-            return None;
-        }
-        // Nobody is left who could stop anything.
-        Some(match self.bowl.get() {
-            None => Verdict::Disarm,
-            Some(limit) => {
-                let group = self.group_name(limit);
-                let why =
-                    format!("the daemon and its supervisor had ended, and nothing stopped {group}");
-                Verdict::Leave(why)
-            }
-        })
+        self.socket.is_none().then(|| decisions::unsupervised(self.bowl.get(), &self.plan))
     }
 
-    /// Returns how long to sleep: an eighth of the timeout while it counts.
+    /// Returns how long to sleep.
     fn patience(&self) -> PollTimeout {
         let millis = match &self.device {
-            Some((_, facts)) if self.is_counting => u64::from(facts.timeout_s) * 1000 / 8,
+            Some((_, facts)) if self.decisions.is_counting() => {
+                decisions::period(Duration::from_millis(u64::from(facts.timeout_s) * 1000))
+                    .as_millis()
+            }
             Some(_) => IDLE_MS,
             None => self.open_at.since(clock::now()).as_millis().max(1),
         };
@@ -136,12 +115,11 @@ impl Work {
         if self.device.is_none() && now.has_reached(self.open_at) {
             self.open(now);
         }
-        let Some((device, facts)) = &self.device else { return };
-        let result = match (self.is_wanted, self.is_counting) {
-            (true, false) => device.arm().map(|()| self.is_counting = true),
-            (false, true) if facts.can_rest => device.rest().map(|()| self.is_counting = false),
-            _ => Ok(()),
-        };
+        let Some((device, _)) = &self.device else { return };
+        let result = self.decisions.poll_switch().map_or(Ok(()), |switch| {
+            let switched = if switch == Switch::Arm { device.arm() } else { device.rest() };
+            switched.map(|()| self.decisions.handle_switched(switch))
+        });
         if let Err(errno) = result.and_then(|()| self.feed()) {
             self.fault = Some(format!("the driver refuses: {}", errno.desc().to_lowercase()));
         } else {
@@ -151,11 +129,11 @@ impl Work {
 
     /// Feeds the device if it counts and may be fed.
     fn feed(&mut self) -> Result<(), Errno> {
-        let Some((device, _)) = self.device.as_ref().filter(|_| self.is_counting) else {
+        let Some((device, _)) = self.device.as_ref().filter(|_| self.decisions.is_counting())
+        else {
             return Ok(());
         };
-        let limit = self.bowl.get();
-        let over = limit.filter(|limit| clock::now().has_reached(limit.until));
+        let over = decisions::overdue(self.bowl.get(), clock::now());
         // Nothing that may take its time stands between the look at the clock and the feed.
         if over.is_none() {
             device.feed()?;
@@ -180,7 +158,7 @@ impl Work {
 
     /// Returns why feeding has ended, as far as it can be seen from here.
     fn reason(&self, limit: Limit) -> String {
-        let group = self.group_name(limit);
+        let group = decisions::group_name(limit, &self.plan);
         if limit.is_stopping {
             return format!("{group} did not stop in time");
         }
@@ -192,10 +170,6 @@ impl Work {
             Some(_) => "was stalled",
         };
         format!("the authority over {group} ended, and the daemon (process {daemon}) {how}")
-    }
-
-    fn group_name(&self, limit: Limit) -> &str {
-        self.plan.groups.get(limit.group).map_or("a group", String::as_str)
     }
 
     fn open(&mut self, now: Instant) {
@@ -212,7 +186,7 @@ impl Work {
         });
         match opened.and_then(|device| self.prepare(device)) {
             Ok((device, facts)) => {
-                self.is_counting = !facts.can_rest;
+                self.decisions.handle_opened(facts.can_rest);
                 self.device = Some((device, facts));
                 self.fault = None;
             }
@@ -281,10 +255,7 @@ impl Work {
                     self.socket = None;
                     return;
                 }
-                Ok(_) => {
-                    self.is_wanted = word[0] == 1;
-                    self.orders = self.orders.wrapping_add(1);
-                }
+                Ok(_) => self.decisions.handle_order(word[0] == 1),
             }
         }
     }
@@ -293,7 +264,7 @@ impl Work {
         match (&self.device, &self.fault) {
             (_, Some(fault)) => State::Unusable(fault.clone()),
             (None, None) => State::Opening,
-            (Some((_, facts)), None) if self.is_counting => State::Armed(facts.clone()),
+            (Some((_, facts)), None) if self.decisions.is_counting() => State::Armed(facts.clone()),
             (Some((_, facts)), None) => State::Resting(facts.clone()),
         }
     }
@@ -301,7 +272,7 @@ impl Work {
     /// Tells the daemon how the device is if it does not know.
     fn tell(&mut self) {
         let Some(socket) = &self.socket else { return };
-        let news = (self.orders, self.state());
+        let news = (self.decisions.orders(), self.state());
         if self.told.as_ref() == Some(&news) {
             return;
         }
@@ -319,7 +290,7 @@ impl Work {
         let Some((device, facts)) = self.device.take() else { return };
         let is_withheld = self.is_withheld;
         match device.disarm() {
-            Ok(()) if facts.nowayout == Some(true) && self.is_counting => {
+            Ok(()) if facts.nowayout == Some(true) && self.decisions.is_counting() => {
                 let left = facts.timeout_s;
                 self.log(
                     Level::Warning,
@@ -342,7 +313,7 @@ impl Work {
     }
 
     fn leave(mut self, why: &str) {
-        if self.is_counting {
+        if self.decisions.is_counting() {
             self.withhold(why.to_owned());
             // To close it would feed it once more.
             thread::sleep(core::time::Duration::from_micros(self.plan.overshoot.as_micros()));
