@@ -12,6 +12,7 @@ mod witness;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use lifesign_core::admin::AdminCommand;
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_tests::world::cluster::files::PATIENT;
 use lifesign_tests::world::cluster::ticks;
@@ -111,23 +112,26 @@ fn an_old_frame_does_not_stand_in_for_a_fence() {
         let holds = |node: &Daemon| node.engine().group(group).unwrap().role().is_up();
         (0..3).filter(|server| world.node(*server).is_some_and(holds)).collect()
     };
-    for moment in 0..100 {
-        let mut world = Cluster::new(7, PATIENT, Guard::Fence);
-        world.restart(usize::from(moment < 50), 2);
-        (0..3).for_each(|server| world.quirks(server).dispute = Some(ticks(5)));
-        live(&mut world, moment % 50, "all start");
-        world.cut_between(0, 1);
-        while holders(&world).is_empty() {
-            live(&mut world, 1, "until one has the group");
-            assert!(world.now < 2000, "{}", world.told());
-        }
-        let holder = holders(&world)[0];
-        world.pause(holder, FOR_EVER);
-        for _ in 0..400 {
-            live(&mut world, 1, "it hangs");
-            assert!(holders(&world).len() < 2, "{}", world.told());
-        }
+    let mut world = Cluster::new(7, PATIENT, Guard::Fence);
+    (0..3).for_each(|server| world.quirks(server).dispute = Some(ticks(5)));
+    live(&mut world, 300, "all start");
+    world.order(2, |node, id, now| node.order_cluster(&AdminCommand::Disable(id), now));
+    live(&mut world, 100, "the group stops");
+    world.cut_between(0, 1);
+    world.order(2, |node, id, now| node.order_cluster(&AdminCommand::Enable(id), now));
+    while holders(&world) != [0] {
+        live(&mut world, 1, "until the first has the group");
+        assert!(world.now < 2000, "{}", world.told());
     }
+    world.pause(0, FOR_EVER);
+    // The third forgets who holds the group.
+    world.quirks(2).cannot_fence = true;
+    world.restart(2, 0);
+    for _ in 0..400 {
+        live(&mut world, 1, "it hangs");
+        assert!(holders(&world).len() < 2, "{}", world.told());
+    }
+    assert_eq!(holders(&world), [1], "{}", world.told());
 }
 
 /// Returns a calm cluster that has met and serves.

@@ -111,7 +111,8 @@ fn a_primary_that_goes_deaf_does_not_make_its_successor_stale() {
         let world = &mut pair(mode);
         live(world, moment);
         world.cut_one_way(1, 0);
-        live(world, 1);
+        // The witness is heard for a good heartbeat longer.
+        live(world, 4);
         world.cut_one_way(WITNESS, 0);
         expect(world, Some(1));
     }

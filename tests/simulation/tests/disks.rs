@@ -185,13 +185,15 @@ fn a_fence_does_not_count_for_a_claim_that_had_no_quorum() {
     world.order(0, |node, _, now| node.order_cluster(&AdminCommand::Disable(second), now));
     expect(world, Some(1));
     world.cut_between(0, 1);
-    live(world, 100);
+    // The second server asks for its registration each 100 ticks, and must not find it gone.
+    live(world, 150);
     world.order(0, |node, _, now| node.order_cluster(&AdminCommand::Enable(second), now));
     while is_registered(world, 1) {
         live(world, 1);
         assert!(world.now < 2000, "{}", world.told());
     }
     live(world, 5);
+    assert_eq!(world.running(0), [1], "{}", world.told());
     world.shared.registered[1] = true;
     world.pause(1, FOR_EVER);
     expect(world, Some(0));
