@@ -557,8 +557,44 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A part that is loaded during the stop is judged too.",
         &[Change {
             file: "linux/crates/host/src/process/agent/unit.rs",
-            find: ".chain(whole())",
-            replace: ".chain([unit.to_owned()])",
+            find: ".chain(after)",
+            replace: ".chain(after.into_iter().filter(|member| member == unit))",
+        }],
+    ),
+    caught(
+        "silent-systemd-lets-a-client-stop",
+        "A unit of which systemd says nothing is not stopped at once.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "if has_systemd {",
+            replace: "if has_systemd && false {",
+        }],
+    ),
+    caught(
+        "silent-part-has-stopped",
+        "A part is waited for until systemd says that it has stopped.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: ".is_none_or(is_busy)",
+            replace: ".is_some_and(is_busy)",
+        }],
+    ),
+    caught(
+        "silence-names-no-part",
+        "A guarded stop fails if systemd does not name the parts.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit.rs",
+            find: "whole().ok_or(Unstopped::Unanswered)?",
+            replace: "whole().unwrap_or_default()",
+        }],
+    ),
+    caught(
+        "full-run-withholds-the-stop",
+        "An empty file of doubts is enough.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: " || doubts.exists()",
+            replace: "",
         }],
     ),
 ];

@@ -577,7 +577,8 @@ fn play_stop(cases: &str, script: &str) {
         trial.write_script("sbin/systemctl", &systemctl);
         let script = format!(
             "#!/bin/sh -e\ncd DIRECTORY\nmount --bind sbin /usr/local/sbin\n\
-             mount -t tmpfs run /run\nPATH=/usr/local/sbin:$PATH\n\
+             mount -t tmpfs -o size=64k run /run\nmkdir -p /run/systemd/system\n\
+             PATH=/usr/local/sbin:$PATH\n\
              stop='timeout 30 {PROGRAM} stop-unit db.service --guarded'\n\
              {script}\n"
         );
@@ -612,6 +613,29 @@ fn a_part_that_restarts_without_end_lets_the_others_stop_and_stays_in_doubt() {
                   if $stop --wait-ms=200 2>said; then exit 1; fi; [ -e stopped ]\ndone\n\
                   grep -q side.service said\nrm $(grep -o '/run/.*' said)\n$stop";
     play_stop(&cases, script);
+    let is_full = "cat /dev/zero >/run/all 2>said || :";
+    play_stop(&cases, &format!("{is_full}\n{}", script.replace("side.service", "parts")));
+}
+
+#[test]
+fn a_question_that_systemd_does_not_answer_is_asked_again() {
+    for question in ["*ConsistsOf*db.service", "*ActiveState*side.service"] {
+        let cases = format!(
+            "{question}) [ -e failed ] || {{ : >failed; exit 1; }} ;; esac; case $* in\n\
+             *ConsistsOf*db.service) echo side.service ;;\n\
+             *ActiveState*side.service) : >answered ;;\n\
+             stop*) [ -e answered ] ;;"
+        );
+        play_stop(&cases, "$stop");
+    }
+    // After the stop, the part gives no answer, is still active, and has stopped.
+    let cases = "*ConsistsOf*db.service) echo side.service ;;\n\
+                 *ActiveState*side.service) [ ! -e asked ] || { echo >>asked\n\
+                 case $(wc -l <asked) in 1) exit 1 ;; 2) echo ActiveState=active ;; esac; } ;;\n\
+                 stop*) : >asked ;;";
+    play_stop(cases, "$stop; [ $(wc -l <asked) -ge 3 ]");
+    let cases = "*ConsistsOf*) [ ! -e stopped ] ;;\nstop*) : >stopped ;;";
+    play_stop(cases, "if $stop 2>said; then exit 1; fi");
 }
 
 #[test]

@@ -35,8 +35,8 @@ const FILE: &str = "50-lifesign.conf";
 const DOUBTS: &str = "lifesign-doubts";
 /// How long systemd may take to answer, or to read its files again.
 const PATIENCE: Duration = Duration::from_millis(10_000);
-/// How much it may say, in bytes.
-const LONGEST: usize = 4096;
+/// How much it may say, in bytes. `ExecStop` has whole command lines.
+const LONGEST: usize = 1 << 20;
 
 /// Has systemd stop every unit that node `me` may run after the daemon, if that is a unit itself,
 /// which may take so long to start or to stop.
@@ -121,7 +121,7 @@ impl fmt::Display for Unstopped {
 /// It may still run.
 pub fn stop(unit: &str, is_guarded: bool, patience: Option<Duration>) -> Result<(), Unstopped> {
     let own = own_unit();
-    let parts = |unit: &str| if is_guarded { related(unit, "ConsistsOf") } else { Vec::new() };
+    let parts = |unit: &str| if is_guarded { related(unit, "ConsistsOf") } else { Some(vec![]) };
     let whole = || stop_order(unit, own.as_deref().unwrap_or_default(), &parts);
     let doubts = path(Path::new(FOLDER), unit).with_file_name(DOUBTS);
     let patience = patience.map(|span| std::time::Duration::from_micros(span.as_micros()));
@@ -133,7 +133,8 @@ pub fn stop(unit: &str, is_guarded: bool, patience: Option<Duration>) -> Result<
         // In this mode systemd stops no other unit, so those that need this one are stopped here.
         const MODE: &str = "--job-mode=ignore-dependencies";
         let dependents = |unit: &str| related(unit, "RequiredBy,RequisiteOf,BoundBy,ConsistsOf");
-        for other in stop_order(unit, own, &dependents).iter().filter(|other| *other != unit) {
+        let order = stop_order(unit, own, &|unit| Some(dependents(unit).unwrap_or_default()));
+        for other in order.iter().flatten().filter(|other| *other != unit) {
             let _ = Command::new(SYSTEMCTL).args(["stop", MODE, "--", other]).status();
         }
         command.arg(MODE);
@@ -144,32 +145,41 @@ pub fn stop(unit: &str, is_guarded: bool, patience: Option<Duration>) -> Result<
     }
     // systemd stops a unit's parts with it, but `systemctl` does not wait for them. It may have
     // loaded a part meanwhile, or forgotten one.
-    let members: BTreeSet<String> = before.into_iter().flatten().chain(whole()).collect();
+    let after = whole().ok_or(Unstopped::Unanswered)?;
+    let members: BTreeSet<String> = before.into_iter().flatten().chain(after).collect();
     members.iter().filter(|member| *member != unit).for_each(|part| remains::await_stop(part));
     members.iter().try_for_each(|member| remains::rule_out(member, is_guarded))?;
     if is_guarded { remains::rule_out_doubts(&doubts) } else { Ok(()) }
 }
 
-/// Returns a unit behind all that systemd would stop with it, except the daemon's `own`.
-fn stop_order(unit: &str, own: &str, dependents: &dyn Fn(&str) -> Vec<String>) -> Vec<String> {
+/// Returns a unit behind all that systemd would stop with it, except the daemon's `own`, if that is
+/// known.
+fn stop_order(
+    unit: &str,
+    own: &str,
+    dependents: &dyn Fn(&str) -> Option<Vec<String>>,
+) -> Option<Vec<String>> {
     let mut seen = BTreeSet::from([own.to_owned(), unit.to_owned()]);
-    let (mut order, mut open) = (Vec::new(), vec![(unit.to_owned(), dependents(unit))]);
+    let (mut order, mut open) = (Vec::new(), vec![(unit.to_owned(), dependents(unit)?)]);
     while let Some((_, rest)) = open.last_mut() {
         match rest.pop() {
-            Some(next) if seen.insert(next.clone()) => open.push((next.clone(), dependents(&next))),
+            Some(next) if seen.insert(next.clone()) => {
+                open.push((next.clone(), dependents(&next)?));
+            }
             Some(_) => {}
             None => order.extend(open.pop().map(|(unit, _)| unit)),
         }
     }
-    order
+    Some(order)
 }
 
-/// Returns the units that these `properties` of a unit name.
-fn related(unit: &str, properties: &str) -> Vec<String> {
+/// Returns the units that these `properties` of a unit name, if systemd answers.
+fn related(unit: &str, properties: &str) -> Option<Vec<String>> {
     let question = [SYSTEMCTL, "show", &format!("--property={properties}"), "--value", "--", unit];
-    let text = child::ask(&question, &[], b"", PATIENCE, LONGEST).map(|answer| answer.text);
+    let answer = child::ask(&question, &[], b"", PATIENCE, LONGEST).ok()?;
     let is_unit = |word: &&str| word.contains('.') && !word.contains('=');
-    text.unwrap_or_default().split_whitespace().filter(is_unit).map(str::to_owned).collect()
+    let units = answer.text.split_whitespace().filter(is_unit).map(str::to_owned);
+    answer.status.success().then(|| units.collect())
 }
 
 /// Returns whether `systemctl is-active` has told how a unit is. It has not if systemd was too busy
@@ -276,9 +286,10 @@ mod tests {
                 "backup" => &["app"],
                 _ => &[],
             };
-            all.iter().map(|&it| it.to_owned()).collect()
+            Some(all.iter().map(|&it| it.to_owned()).collect())
         };
-        assert_eq!(stop_order("db", "lifesign", &dependents), ["proxy", "app", "backup", "db"]);
+        let order = stop_order("db", "lifesign", &dependents).unwrap();
+        assert_eq!(order, ["proxy", "app", "backup", "db"]);
     }
 
     #[test]

@@ -11,15 +11,13 @@ use std::{fs, io, thread};
 
 use lifesign_os::clock;
 
-use super::{PATIENCE, Unstopped, child};
+use super::{FOLDER, LONGEST, PATIENCE, Unstopped, child};
 use crate::config::model::agent::SYSTEMCTL;
 
 const PROPERTIES: &str = "--property=Id,ActiveState,SubState,Result,TasksCurrent,RemainAfterExit,\
     ExecStart,ExecStop,ExecStopPost,ExecMainCode,ExecMainStatus,ExecMainStartTimestampMonotonic,\
     ExecMainExitTimestampMonotonic,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic,\
     ActiveExitTimestampMonotonic,NRestarts";
-/// How much systemd may say, in bytes. `ExecStop` has whole command lines.
-const LONGEST: usize = 1 << 20;
 /// How long processes may outlive their unit before that is a failure.
 const GRACE: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(100);
@@ -32,22 +30,27 @@ const ATTACHED: Duration = Duration::from_secs(1);
 
 /// Waits while a stop would skip an `ExecStop`: until a start of `unit` has ended whose work only
 /// that takes back, and until systemd has restarted each client that has lost its container.
-/// Returns what `whole` has named last: the unit and its parts.
+/// A unit of which systemd says nothing may be such a client. Returns what `whole` has named last:
+/// the unit and its parts.
 ///
 /// The clients hold up other units only for the time of `patience`. Then they are written into the
 /// file `doubts`, because their stop will leave no trace. Else the caller's timeout ends the wait.
 pub(super) fn await_stoppable(
     unit: &str,
-    whole: impl Fn() -> Vec<String>,
+    whole: impl Fn() -> Option<Vec<String>>,
     patience: Option<Duration>,
     doubts: &Path,
 ) -> Vec<String> {
-    let begun = Instant::now();
+    let (begun, has_systemd) = (Instant::now(), Path::new(FOLDER).is_dir());
     loop {
-        let members = whole();
         let (mut is_starting, mut clients, mut is_holding_up) = (false, Vec::new(), false);
-        for member in &members {
-            let Some(properties) = Properties::ask(member) else { continue };
+        let (members, mut unanswered) = (whole(), Vec::new());
+        unanswered.extend(members.is_none().then_some(unit));
+        for member in members.iter().flatten() {
+            let Some(properties) = Properties::ask(member) else {
+                unanswered.push(member);
+                continue;
+            };
             is_starting |= member == unit && properties.needs_whole_start();
             if properties.needs_restart(Duration::from_micros(clock::monotonic_us())) {
                 clients.push(member.as_str());
@@ -55,17 +58,22 @@ pub(super) fn await_stoppable(
                 is_holding_up |= !member.ends_with(".target");
             }
         }
+        if has_systemd {
+            is_holding_up |= !unanswered.is_empty();
+            clients.append(&mut unanswered);
+        }
         let is_overdue = is_holding_up && patience.is_some_and(|span| begun.elapsed() >= span);
-        if !is_starting && (clients.is_empty() || is_overdue && doubt(&clients, doubts).is_ok()) {
-            return members;
+        if !is_starting && (clients.is_empty() || is_overdue && doubt(&clients, doubts)) {
+            return members.unwrap_or_default();
         }
         thread::sleep(POLL);
     }
 }
 
-fn doubt(clients: &[&str], doubts: &Path) -> io::Result<()> {
-    fs::create_dir_all(doubts.parent().unwrap_or(doubts))?;
-    fs::write(doubts, clients.join(", "))
+/// Returns whether there is such a file now. On a full file system it stays empty.
+fn doubt(clients: &[&str], doubts: &Path) -> bool {
+    let _is_made = fs::create_dir_all(doubts.parent().unwrap_or(doubts));
+    fs::write(doubts, clients.join(", ")).is_ok() || doubts.exists()
 }
 
 /// Succeeds unless a stop has left `doubts`, which only the operator can settle.
@@ -73,7 +81,8 @@ pub(super) fn rule_out_doubts(doubts: &Path) -> Result<(), Unstopped> {
     match fs::read_to_string(doubts) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         read => {
-            let clients = read.unwrap_or_else(|_| "its parts".to_owned());
+            let clients = read.ok().filter(|text| !text.is_empty());
+            let clients = clients.unwrap_or_else(|| "its parts".to_owned());
             Err(Unstopped::Container { clients, doubts: doubts.to_owned() })
         }
     }
@@ -84,7 +93,7 @@ pub(super) fn await_stop(unit: &str) {
     let is_busy = |properties: Properties| {
         properties.values("ActiveState").any(|state| !["inactive", "failed"].contains(&state))
     };
-    while Properties::ask(unit).is_some_and(is_busy) {
+    while Properties::ask(unit).is_none_or(is_busy) {
         thread::sleep(POLL);
     }
 }
