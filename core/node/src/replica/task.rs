@@ -28,7 +28,7 @@ pub enum Task {
     /// The promoted one is asked whether another replica has all that was written until now.
     CaughtUp,
     /// It is stopped, and gives its data up for a new copy.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     Discard,
 }
 

@@ -14,7 +14,7 @@ pub enum Finding {
     Mute,
     /// Nothing says that it runs, but nothing proves that it does not: its monitor fails, or the
     /// program of a command is missing.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     Doubtful,
 }
 
