@@ -6,7 +6,7 @@ use lifesign_host::process::agent::promotable::Task;
 use lifesign_host::process::agent::{Action, promotable};
 use lifesign_host::process::commands::{self, End, Here};
 use lifesign_host::process::executor::message::Reply;
-use lifesign_host::process::started_services::{Released, Unrecorded};
+use lifesign_host::process::started_services::{Released, Unrecorded, start_of};
 use lifesign_host::state::recording::Recorded;
 use lifesign_node::effect::{self, JobId};
 use lifesign_node::input::{Input, Outcome, Said};
@@ -24,11 +24,12 @@ impl Daemon {
     pub(super) fn run_program(&mut self, id: JobId, job: effect::Job) {
         let may_run = self.groups.started.admit(id, job, &self.node.settings, self.node.now);
         self.groups.tell_started();
-        // The write of the record does not come before a stop.
+        if start_of(job).is_some() {
+            self.groups.save_records(&mut self.jobs, self.node.now);
+        }
         if may_run {
             self.submit_program(id, job);
         }
-        self.groups.save_records(&mut self.jobs, self.node.now);
     }
 
     /// Has what has changed recorded, and goes on with the starts that have waited for that.

@@ -6,7 +6,7 @@ use lifesign_core::time::Instant;
 use lifesign_host::config::health_check::Probe;
 use lifesign_host::process::commands::{self, Here, Work};
 use lifesign_host::process::probe::Try;
-use lifesign_host::process::started_services::Released;
+use lifesign_host::process::started_services::{Released, start_of};
 use lifesign_node::effect::{Job, JobId, Supervision};
 use lifesign_node::engine::Unrecorded;
 use lifesign_node::input::{Input, Outcome, Said};
@@ -46,10 +46,12 @@ impl World {
     ) {
         let may_run = process.started.admit(id, job, &process.settings, now);
         self.tell_supervisor(place, process);
+        if start_of(job).is_some() {
+            self.save_records(place, process, now);
+        }
         if may_run {
             self.submit(place, process, id, job, now);
         }
-        self.save_records(place, process, now);
     }
 
     fn submit(&mut self, place: usize, process: &mut Process, id: JobId, job: Job, now: Instant) {

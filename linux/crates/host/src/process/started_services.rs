@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Instant;
-use lifesign_node::effect::{Job, JobId, Supervision};
+use lifesign_node::effect::{Job, JobId, ServiceCommand, Supervision};
 use lifesign_node::service::Action;
 use serde::{Deserialize, Serialize};
 
@@ -132,10 +132,7 @@ impl StartedServices {
     /// Notes a job that the node has ordered, and returns whether it may run now. Otherwise it is a
     /// start, which is held until the record has it.
     pub fn admit(&mut self, id: JobId, job: Job, settings: &Config, now: Instant) -> bool {
-        let Job::Service(command, _) = job else { return true };
-        if !matches!(command.action, Action::Look | Action::Start) {
-            return true;
-        }
+        let Some(command) = start_of(job) else { return true };
         self.record_start(command.group, command.service, settings);
         let record = record_of(&mut self.groups, command.group);
         let is_held = record.started.terms.is_guarded && !record.is_saved();
@@ -255,6 +252,13 @@ impl StartedServices {
         }
         (started.terms, started.token, started.missing) = (terms, token, said.missing);
     }
+}
+
+/// Returns the command of a job that belongs to the start of a service. The write of the record
+/// comes before such a job, and before no other.
+pub fn start_of(job: Job) -> Option<ServiceCommand> {
+    let Job::Service(command, _) = job else { return None };
+    matches!(command.action, Action::Look | Action::Start).then_some(command)
 }
 
 fn record_of(groups: &mut Vec<GroupRecord>, id: GroupId) -> &mut GroupRecord {
