@@ -597,4 +597,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "",
         }],
     ),
+    caught(
+        "stuck-group-hides-the-record",
+        "The supervisor reads the record also if a group has not stopped.",
+        &[Change {
+            file: "linux/crates/host/src/process/supervisor/cleanup.rs",
+            find: "self.left.reason_to_bite.is_some() || self.has_read",
+            replace: "self.left.is_any || self.has_read",
+        }],
+    ),
 ];

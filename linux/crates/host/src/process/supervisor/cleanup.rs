@@ -53,6 +53,8 @@ pub struct Cleanup {
     told: Vec<Started>,
     attempts: u32,
     has_read: bool,
+    /// The numbers of the groups that have not stopped in this attempt.
+    stuck: Vec<usize>,
     left: Left,
 }
 
@@ -62,7 +64,7 @@ impl Cleanup {
         told.iter_mut()
             .filter(|group| group.token.is_none())
             .for_each(|group| group.services.clear());
-        Self { told, attempts: 0, has_read: false, left: Left::default() }
+        Self { told, attempts: 0, has_read: false, stuck: Vec::new(), left: Left::default() }
     }
 
     /// Returns the first step of an attempt.
@@ -72,18 +74,25 @@ impl Cleanup {
     }
 
     pub fn handle_stopped(&mut self, stops: &Stops, is_executor_gone: bool) -> Step {
-        self.left.add(stops.unstopped().iter().map(|service| service.group));
+        let unstopped = stops.unstopped();
+        self.left.add(unstopped.iter().map(|service| service.group));
+        self.stuck = unstopped.iter().map(|service| service.index).collect();
         if self.left.is_any && is_executor_gone && self.attempts < ATTEMPTS {
             self.begin()
-        } else if self.left.is_any || self.has_read {
+        } else if self.left.reason_to_bite.is_some() || self.has_read {
             Step::End(self.left.clone())
         } else {
             Step::Read
         }
     }
 
-    pub fn handle_record(&mut self, found: Found) -> Step {
-        (self.has_read, self.left.is_any) = (true, found.error.is_some());
+    pub fn handle_record(&mut self, mut found: Found) -> Step {
+        self.has_read = true;
+        self.left.is_any |= found.error.is_some();
+        for index in &self.stuck {
+            let group = found.groups.get_mut(*index).map(std::mem::take);
+            self.left.add(group.iter());
+        }
         Step::Stop(found.groups)
     }
 }
@@ -91,7 +100,35 @@ impl Cleanup {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::sample::example;
     use crate::state::started::Terms;
+
+    #[test]
+    fn a_group_that_does_not_stop_hides_none_that_only_the_record_has() {
+        let group = |watchdog| Started {
+            terms: Terms { watchdog, ..Terms::default() },
+            token: Some(1),
+            services: example().groups[0].services.clone(),
+            ..Started::default()
+        };
+        let mut cleanup = Cleanup::new(vec![group(false)]);
+        let (mut step, mut stops) = (cleanup.begin(), Vec::new());
+        let left = loop {
+            step = match step {
+                Step::Stop(groups) => {
+                    stops.push(groups.clone());
+                    cleanup.handle_stopped(&Stops::new(groups, "alpha"), false)
+                }
+                Step::Read => {
+                    let groups = vec![group(false), group(true)];
+                    cleanup.handle_record(Found { groups, ..Found::default() })
+                }
+                Step::End(left) => break left,
+            };
+        };
+        assert_eq!(stops, [vec![group(false)], vec![Started::default(), group(true)]]);
+        assert_ne!(left.verdict(), Verdict::Disarm);
+    }
 
     #[test]
     fn what_needs_the_watchdog_and_runs_on_is_left_to_it() {
