@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::group::{GroupId, Token};
-use lifesign_core::node::NodeId;
+use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Duration;
 use lifesign_node::actions::State;
 use lifesign_node::config::Fingerprint;
@@ -131,20 +131,7 @@ pub fn work(job: Job, node: &Here<'_, impl Driven>) -> Option<Work> {
             let action = action(node.settings, group, it)?;
             Some(of_action(action, (state, lost_weight), names(group)).into())
         }
-        Job::Replica(id, task, servers) => {
-            let (service, (group, name)) = (service?, names(id));
-            let token = node.core.engine().group(id)?.largest_token();
-            let limit = agent::limit(service, task.action(), Duration::ZERO);
-            let call = Call { group: &group, node: &name, token, limit };
-            let mut run = agent::run(service, task.action(), Some(task), &call)?;
-            let servers: Vec<_> = servers.iter().map(|it| node.settings.name_of(it)).collect();
-            run.command.environment.extend(promotable::about(task, &servers));
-            if task == Task::Follow && service.database().is_some() {
-                let file = progress_file(node.settings, id).display().to_string();
-                run.command.environment.push((database_protocol::PROGRESS.to_owned(), file));
-            }
-            Some(run)
-        }
+        Job::Replica(id, task, servers) => of_replica(service?, id, task, servers, node),
         Job::Checkpoint(id) => {
             let ((group, name), token) = (names(id), node.core.engine().group(id)?.largest_token());
             let call = Call { group: &group, node: &name, token, limit: LONGEST_CHECKPOINT };
@@ -168,6 +155,27 @@ pub fn work(job: Job, node: &Here<'_, impl Driven>) -> Option<Work> {
         run.command.environment.extend(for_database(group, node)?);
     }
     Some(Work::Run(run))
+}
+
+/// Returns the command for a task of a group's replica, which is about these `servers`.
+fn of_replica(
+    service: &Service,
+    id: GroupId,
+    task: Task,
+    servers: NodeSet,
+    node: &Here<'_, impl Driven>,
+) -> Option<Run> {
+    let token = node.core.engine().group(id)?.largest_token();
+    let limit = agent::limit(service, task.action(), Duration::ZERO);
+    let call = Call { group: &node.group_name(id), node: &node.name(), token, limit };
+    let mut run = agent::run(service, task.action(), Some(task), &call)?;
+    let names: Vec<_> = servers.iter().map(|server| node.settings.name_of(server)).collect();
+    run.command.environment.extend(promotable::about(task, &names));
+    if task == Task::Follow && service.database().is_some() {
+        let file = progress_file(node.settings, id).display().to_string();
+        run.command.environment.push((database_protocol::PROGRESS.to_owned(), file));
+    }
+    Some(run)
 }
 
 /// Returns the variables that describe the cluster to the built-in agent of a group.
