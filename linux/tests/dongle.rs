@@ -316,6 +316,9 @@ fn another_dongle_or_machine_inherits_no_test_of_a_reset_line() {
     test_line();
     let [alpha, beta] = ["alpha", "beta"].map(|node| Daemon::start(&place, node));
     await_that("the ends are noted", &is_noted);
+    await_that("both have a state to lose", &|| {
+        ["alpha/alpha.settings", "beta/beta.settings"].iter().all(|file| place.path(file).exists())
+    });
     assert!(is_tested(), "a test from before there was a note holds");
     drop(beta);
     fs::remove_dir_all(place.path("beta")).unwrap();
