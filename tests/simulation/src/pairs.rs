@@ -1,6 +1,6 @@
 //! Which features have met each other and which faults, and which edits were made.
 //!
-//! Two features can meet unless they are of one [family](FAMILIES) or [`APART`] says why not.
+//! Two features can meet unless they are in one of the `FAMILIES`, or `APART` says why not.
 
 use std::collections::BTreeSet;
 use std::fmt;
