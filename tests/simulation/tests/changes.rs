@@ -112,6 +112,24 @@ fn an_old_frame_does_not_stand_in_for_a_fence() {
         let holds = |node: &Daemon| node.engine().group(group).unwrap().role().is_up();
         (0..3).filter(|server| world.node(*server).is_some_and(holds)).collect()
     };
+    for moment in 0..100 {
+        let mut world = Cluster::new(7, PATIENT, Guard::Fence);
+        world.restart(usize::from(moment < 50), 2);
+        (0..3).for_each(|server| world.quirks(server).dispute = Some(ticks(5)));
+        live(&mut world, moment % 50, "all start");
+        world.cut_between(0, 1);
+        while holders(&world).is_empty() {
+            live(&mut world, 1, "until one has the group");
+            assert!(world.now < 2000, "{}", world.told());
+        }
+        let holder = holders(&world)[0];
+        world.pause(holder, FOR_EVER);
+        for _ in 0..400 {
+            live(&mut world, 1, "it hangs");
+            assert!(holders(&world).len() < 2, "{}", world.told());
+        }
+    }
+
     let mut world = Cluster::new(7, PATIENT, Guard::Fence);
     (0..3).for_each(|server| world.quirks(server).dispute = Some(ticks(5)));
     live(&mut world, 300, "all start");

@@ -108,13 +108,15 @@ fn a_synchronous_primary_need_not_have_stopped_before_the_next_is_promoted() {
 #[test]
 fn a_primary_that_goes_deaf_does_not_make_its_successor_stale() {
     for (mode, moment) in MODES.into_iter().flat_map(|mode| (0..6).map(move |it| (mode, it))) {
-        let world = &mut pair(mode);
-        live(world, moment);
-        world.cut_one_way(1, 0);
-        // The witness is heard for a good heartbeat longer.
-        live(world, 4);
-        world.cut_one_way(WITNESS, 0);
-        expect(world, Some(1));
+        // The witness is heard for a moment longer, or for a good heartbeat.
+        for gap in [1, 4] {
+            let world = &mut pair(mode);
+            live(world, moment);
+            world.cut_one_way(1, 0);
+            live(world, gap);
+            world.cut_one_way(WITNESS, 0);
+            expect(world, Some(1));
+        }
     }
 }
 
