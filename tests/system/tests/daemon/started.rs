@@ -599,7 +599,11 @@ fn a_part_whose_client_was_killed_is_stopped_after_its_restart() {
          stop*) [ $(wc -l <side) -ge 5 ] ;;"
     );
     play_stop(&cases, ": >side; $stop");
-    play_stop(&cases.replace("-lt 2", "-lt 9").replace("-ge 5", "-ge 3"), ": >side; $stop");
+    let cases = cases.replace("-lt 2", "-lt 9").replace("-ge 5", "-ge 3");
+    play_stop(&cases, ": >side; $stop");
+    // A target has no process that the wait could hold up, so no patience ends it.
+    let cases = cases.replace("db.service", "db.target");
+    play_stop(&cases, ": >side; ${stop%db.service*} db.target --guarded --wait-ms=1");
 }
 
 #[test]
