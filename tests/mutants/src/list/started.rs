@@ -598,6 +598,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "quoted-part-is-another-unit",
+        "The name of a part is read as systemctl has quoted it.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit.rs",
+            find: "word.trim_matches('\"')",
+            replace: "word.trim_matches(' ')",
+        }],
+    ),
+    caught(
         "stuck-group-hides-the-record",
         "The supervisor reads the record also if a group has not stopped.",
         &[Change {

@@ -622,6 +622,15 @@ fn a_part_that_restarts_without_end_lets_the_others_stop_and_stays_in_doubt() {
 }
 
 #[test]
+fn a_part_with_an_escaped_name_is_waited_for() {
+    let cases = r#"*ConsistsOf*db.service) printf '%s\n' '"app@a\\x2db.service"' ;;
+        *ActiveState*' app@a\x2db.service') [ ! -e asked ] || { echo >>asked
+        [ $(wc -l <asked) -ge 3 ] || echo ActiveState=deactivating; } ;;
+        stop*) : >asked ;;"#;
+    play_stop(cases, "$stop; [ $(wc -l <asked) -ge 3 ]");
+}
+
+#[test]
 fn a_question_that_systemd_does_not_answer_is_asked_again() {
     for question in ["*ConsistsOf*db.service", "*ActiveState*side.service"] {
         let cases = format!(

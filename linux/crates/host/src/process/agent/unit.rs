@@ -177,9 +177,14 @@ fn stop_order(
 fn related(unit: &str, properties: &str) -> Option<Vec<String>> {
     let question = [SYSTEMCTL, "show", &format!("--property={properties}"), "--value", "--", unit];
     let answer = child::ask(&question, &[], b"", PATIENCE, LONGEST).ok()?;
-    let is_unit = |word: &&str| word.contains('.') && !word.contains('=');
-    let units = answer.text.split_whitespace().filter(is_unit).map(str::to_owned);
-    answer.status.success().then(|| units.collect())
+    answer.status.success().then(|| names_in(&answer.text).collect())
+}
+
+/// Returns the units in a `list` of `systemctl show`, which quotes a name with a backslash as for
+/// a shell.
+pub(super) fn names_in(list: &str) -> impl Iterator<Item = String> {
+    let words = list.split_whitespace().filter(|word| word.contains('.') && !word.contains('='));
+    words.map(|word| word.trim_matches('"').replace(r"\\", r"\"))
 }
 
 /// Returns whether `systemctl is-active` has told how a unit is. It has not if systemd was too busy

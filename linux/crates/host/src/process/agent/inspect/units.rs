@@ -8,7 +8,7 @@ use super::{Agent, Inspector};
 use crate::config::model::agent::SYSTEMCTL;
 use crate::config::model::command::Command;
 use crate::precondition::program;
-use crate::process::agent::child;
+use crate::process::agent::{child, unit};
 
 /// How long systemd may take to answer.
 pub(super) const PATIENCE: Duration = Duration::from_millis(10_000);
@@ -126,8 +126,8 @@ impl<'a> Answer<'a> {
     fn idle(&self) -> Option<String> {
         let is_idle = self.value("Type") == Some("oneshot")
             && self.programs().all(|program| program.rsplit('/').next() == Some("true"));
-        let parts = self.value("ConsistsOf").unwrap_or_default();
-        let parts: Vec<&str> = parts.split(' ').filter(|part| part.ends_with(".service")).collect();
+        let parts = unit::names_in(self.value("ConsistsOf").unwrap_or_default());
+        let parts: Vec<String> = parts.filter(|part| part.ends_with(".service")).collect();
         is_idle.then(|| match parts.as_slice() {
             [] => "name the unit that runs the program".to_owned(),
             parts => format!("name {}", parts.join(" or ")),
