@@ -566,8 +566,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A unit of which systemd says nothing is not stopped at once.",
         &[Change {
             file: "linux/crates/host/src/process/agent/unit/remains.rs",
-            find: "if has_systemd {",
-            replace: "if has_systemd && false {",
+            find: "look.is_incomplete &= ",
+            replace: "look.is_incomplete &= false && ",
         }],
     ),
     caught(
@@ -595,6 +595,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "linux/crates/host/src/process/agent/unit/remains.rs",
             find: " || doubts.exists()",
             replace: "",
+        }],
+    ),
+    caught(
+        "silence-hides-no-client",
+        "A client stays in doubt if it was stopped while systemd was silent.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "properties.is_client().then_some(",
+            replace: "(properties.is_client() && false).then_some(",
+        }],
+    ),
+    caught(
+        "later-doubt-replaces-the-earlier",
+        "A stop takes no name out of the file of doubts.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: ".append(true)",
+            replace: ".write(true).truncate(true)",
         }],
     ),
     caught(

@@ -622,6 +622,25 @@ fn a_part_that_restarts_without_end_lets_the_others_stop_and_stays_in_doubt() {
 }
 
 #[test]
+fn a_long_silence_of_systemd_leaves_only_clients_in_doubt() {
+    let cases = "*ConsistsOf*) [ -e stopped ] ;;\nstop*) : >stopped ;;";
+    play_stop(cases, "$stop --wait-ms=200; [ -z \"$(find /run -type f)\" ]");
+    let client = format!("*ActiveState*) echo 'ExecStart=/bin/docker ; argv[]=x' ;;\n{cases}");
+    play_stop(&client, "if $stop --wait-ms=200 2>said; then exit 1; fi; grep -q db.service said");
+}
+
+#[test]
+fn a_later_doubt_replaces_no_earlier_one() {
+    let cases = format!(
+        "*ConsistsOf*db.service) echo side.service; [ ! -e silent ] ;;\n\
+         *ActiveState*side.service) [ -e stopped ] || {KILLED_CLIENT} ;;\n\
+         stop*) : >stopped; rm -f silent ;;"
+    );
+    let attempt = "if $stop --wait-ms=200 2>said; then exit 1; fi; grep -q side.service said";
+    play_stop(&cases, &format!("{attempt}\n: >silent\n{attempt}"));
+}
+
+#[test]
 fn a_part_with_an_escaped_name_is_waited_for() {
     let cases = r#"*ConsistsOf*db.service) printf '%s\n' '"app@a\\x2db.service"' ;;
         *ActiveState*' app@a\x2db.service') [ ! -e asked ] || { echo >>asked

@@ -149,7 +149,7 @@ pub fn stop(unit: &str, is_guarded: bool, patience: Option<Duration>) -> Result<
     let members: BTreeSet<String> = before.into_iter().flatten().chain(after).collect();
     members.iter().filter(|member| *member != unit).for_each(|part| remains::await_stop(part));
     members.iter().try_for_each(|member| remains::rule_out(member, is_guarded))?;
-    if is_guarded { remains::rule_out_doubts(&doubts) } else { Ok(()) }
+    if is_guarded { remains::rule_out_doubts(&doubts, &members) } else { Ok(()) }
 }
 
 /// Returns a unit behind all that systemd would stop with it, except the daemon's `own`, if that is

@@ -5,6 +5,8 @@
 //! it skips `ExecStop` unless the start has succeeded and the main process runs or has ended well.
 //! But many a program that has stopped well leaves its unit `failed` too, by its exit status.
 
+use std::collections::BTreeSet;
+use std::io::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
@@ -27,11 +29,45 @@ const CLIENTS: [&str; 3] = ["/docker", "/docker-compose", "/podman"];
 const ENGINE_FAILED: &str = "125";
 /// After how long a client that was restarted has not been refused by its engine.
 const ATTACHED: Duration = Duration::from_secs(1);
+/// The line among the doubts that stands for units of which systemd has said nothing.
+const UNANSWERED: &str = "(unanswered)";
+
+/// What speaks against a stop of a unit and its parts, and what against a wait.
+#[derive(Default)]
+struct Look {
+    /// Whether the unit has a start under way whose work only `ExecStop` takes back.
+    is_starting: bool,
+    /// The clients that have lost their containers, and are to be restarted.
+    clients: Vec<String>,
+    /// Whether systemd has left a question unanswered. That may hide such a client.
+    is_incomplete: bool,
+    /// Whether another member may run meanwhile.
+    has_others: bool,
+}
+
+impl Look {
+    fn at(unit: &str, members: Option<&[String]>) -> Self {
+        let mut look = Self { is_incomplete: members.is_none(), ..Self::default() };
+        for member in members.unwrap_or_default() {
+            let Some(properties) = Properties::ask(member) else {
+                look.is_incomplete = true;
+                continue;
+            };
+            look.is_starting |= member == unit && properties.needs_whole_start();
+            if properties.needs_restart(Duration::from_micros(clock::monotonic_us())) {
+                look.clients.push(member.clone());
+            } else {
+                look.has_others |= !member.ends_with(".target");
+            }
+        }
+        look.is_incomplete &= Path::new(FOLDER).is_dir();
+        look
+    }
+}
 
 /// Waits while a stop would skip an `ExecStop`: until a start of `unit` has ended whose work only
 /// that takes back, and until systemd has restarted each client that has lost its container.
-/// A unit of which systemd says nothing may be such a client. Returns what `whole` has named last:
-/// the unit and its parts.
+/// Returns all that `whole` has named meanwhile: the unit and its parts.
 ///
 /// The clients hold up other units only for the time of `patience`. Then they are written into the
 /// file `doubts`, because their stop will leave no trace. Else the caller's timeout ends the wait.
@@ -40,52 +76,53 @@ pub(super) fn await_stoppable(
     whole: impl Fn() -> Option<Vec<String>>,
     patience: Option<Duration>,
     doubts: &Path,
-) -> Vec<String> {
-    let (begun, has_systemd) = (Instant::now(), Path::new(FOLDER).is_dir());
+) -> BTreeSet<String> {
+    let (begun, mut named) = (Instant::now(), BTreeSet::new());
     loop {
-        let (mut is_starting, mut clients, mut is_holding_up) = (false, Vec::new(), false);
-        let (members, mut unanswered) = (whole(), Vec::new());
-        unanswered.extend(members.is_none().then_some(unit));
-        for member in members.iter().flatten() {
-            let Some(properties) = Properties::ask(member) else {
-                unanswered.push(member);
-                continue;
-            };
-            is_starting |= member == unit && properties.needs_whole_start();
-            if properties.needs_restart(Duration::from_micros(clock::monotonic_us())) {
-                clients.push(member.as_str());
-            } else {
-                is_holding_up |= !member.ends_with(".target");
-            }
-        }
-        if has_systemd {
-            is_holding_up |= !unanswered.is_empty();
-            clients.append(&mut unanswered);
-        }
+        let members = whole();
+        let look = Look::at(unit, members.as_deref());
+        named.extend(members.into_iter().flatten());
+        let mut lines = look.clients;
+        lines.extend(look.is_incomplete.then(|| UNANSWERED.to_owned()));
+        let is_holding_up = look.has_others || look.is_incomplete;
         let is_overdue = is_holding_up && patience.is_some_and(|span| begun.elapsed() >= span);
-        if !is_starting && (clients.is_empty() || is_overdue && doubt(&clients, doubts)) {
-            return members.unwrap_or_default();
+        if !look.is_starting && (lines.is_empty() || is_overdue && doubt(&lines, doubts)) {
+            return named;
         }
         thread::sleep(POLL);
     }
 }
 
-/// Returns whether there is such a file now. On a full file system it stays empty.
-fn doubt(clients: &[&str], doubts: &Path) -> bool {
+/// Adds `lines` to the `doubts`, and returns whether there is such a file now. On a full file
+/// system it stays empty.
+fn doubt(lines: &[String], doubts: &Path) -> bool {
     let _is_made = fs::create_dir_all(doubts.parent().unwrap_or(doubts));
-    fs::write(doubts, clients.join(", ")).is_ok() || doubts.exists()
+    let file = fs::File::options().append(true).create(true).open(doubts);
+    let text = lines.join("\n") + "\n";
+    file.and_then(|mut file| file.write_all(text.as_bytes())).is_ok() || doubts.exists()
 }
 
-/// Succeeds unless a stop has left `doubts`, which only the operator can settle.
-pub(super) fn rule_out_doubts(doubts: &Path) -> Result<(), Unstopped> {
-    match fs::read_to_string(doubts) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        read => {
-            let clients = read.ok().filter(|text| !text.is_empty());
-            let clients = clients.unwrap_or_else(|| "its parts".to_owned());
-            Err(Unstopped::Container { clients, doubts: doubts.to_owned() })
+/// Succeeds unless a stop has left `doubts`, which only the operator can settle. A silence of
+/// systemd has hidden nothing if none of the `members` is a client.
+pub(super) fn rule_out_doubts(doubts: &Path, members: &BTreeSet<String>) -> Result<(), Unstopped> {
+    let text = match fs::read_to_string(doubts) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        read => read.unwrap_or_default(),
+    };
+    let mut clients: BTreeSet<&str> = text.lines().collect();
+    if clients.remove(UNANSWERED) {
+        for member in members {
+            let properties = Properties::ask(member).ok_or(Unstopped::Unanswered)?;
+            clients.extend(properties.is_client().then_some(member.as_str()));
+        }
+        if clients.is_empty() {
+            let _is_judged_again = fs::remove_file(doubts);
+            return Ok(());
         }
     }
+    let names = Vec::from_iter(clients).join(", ");
+    let clients = if names.is_empty() { "its parts".to_owned() } else { names };
+    Err(Unstopped::Container { clients, doubts: doubts.to_owned() })
 }
 
 /// Waits until systemd is done with a unit that it stops. The caller's timeout ends the wait.
