@@ -625,6 +625,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "untold-service-leaves-the-record",
+        "A group leaves the record only if all that is recorded of it has stopped.",
+        &[Change {
+            file: "linux/crates/host/src/process/teardown/stops.rs",
+            find: "|recorded| group.covers(recorded)",
+            replace: "|recorded| group.covers(recorded) || true",
+        }],
+    ),
+    caught(
+        "stuck-service-hides-the-record",
+        "The supervisor stops what only the record has of a group that has not stopped.",
+        &[Change {
+            file: "linux/crates/host/src/process/supervisor/cleanup.rs",
+            find: ".covers(recorded);",
+            replace: ".covers(recorded) || true;",
+        }],
+    ),
+    caught(
         "stuck-group-hides-the-record",
         "The supervisor reads the record also if a group has not stopped.",
         &[Change {

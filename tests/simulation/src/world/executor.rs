@@ -231,7 +231,11 @@ impl World {
         let host = self.hosts.at(place);
         match stops.poll_timeout() {
             Some(until) => host.wake_machine(host.clock.when(until)),
-            None => stops.stopped().for_each(|index| host.record[index] = Started::default()),
+            None => {
+                for index in stops.stopped(&host.record) {
+                    host.record[index] = Started::default();
+                }
+            }
         }
         stops.poll_timeout().is_none()
     }

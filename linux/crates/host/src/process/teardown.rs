@@ -39,8 +39,9 @@ pub fn stop_all(
         wait(until, &mut stops, &mut backlog, executor);
     }
     if let Some(record) = record {
-        // What stays costs the next daemon a needless stop.
-        stops.stopped().for_each(|index| _ = record.save(index, &Started::default()));
+        for index in stops.stopped(&record.load().groups) {
+            let _costs_a_needless_stop = record.save(index, &Started::default());
+        }
     }
     stops
 }

@@ -85,6 +85,15 @@ impl Started {
             }
         }
     }
+
+    /// Returns whether a stop of this also stops all of `other`.
+    pub fn covers(&self, other: &Self) -> bool {
+        let has = |service: &Service| {
+            let mut named = self.services.iter().filter(|own| own.name == service.name);
+            named.any(|own| own.program() == service.program())
+        };
+        other.services.iter().all(has) && other.terms.start_until_us <= self.terms.start_until_us
+    }
 }
 
 /// Where the record is.

@@ -90,7 +90,8 @@ impl Cleanup {
         self.has_read = true;
         self.left.is_any |= found.error.is_some();
         for index in &self.stuck {
-            let group = found.groups.get_mut(*index).map(std::mem::take);
+            let was_tried = |recorded: &&mut Started| self.told[*index].covers(recorded);
+            let group = found.groups.get_mut(*index).filter(was_tried).map(std::mem::take);
             self.left.add(group.iter());
         }
         Step::Stop(found.groups)
@@ -99,8 +100,13 @@ impl Cleanup {
 
 #[cfg(test)]
 mod tests {
+    use lifesign_core::time::Instant;
+
     use super::*;
+    use crate::config::Service;
     use crate::config::sample::example;
+    use crate::process::executor::message::Outcome;
+    use crate::process::teardown::stops::Order;
     use crate::state::started::Terms;
 
     #[test]
@@ -128,6 +134,46 @@ mod tests {
         };
         assert_eq!(stops, [vec![group(false)], vec![Started::default(), group(true)]]);
         assert_ne!(left.verdict(), Verdict::Disarm);
+    }
+
+    /// Returns a group as the supervisor was told of it, and as the record has it by now.
+    fn told_and_later() -> (Started, [Started; 3]) {
+        let first = example().groups[0].services[0].clone();
+        let told = Started { token: Some(1), services: vec![first.clone()], ..Started::default() };
+        let mut later = [told.clone(), told.clone(), told.clone()];
+        later[0].services.push(Service { name: "second".to_owned(), ..first });
+        later[1].services[0].start.words.push("other".to_owned());
+        later[2].terms.start_until_us = Some(1);
+        (told, later)
+    }
+
+    #[test]
+    fn a_group_stays_in_the_record_if_that_has_more_than_was_stopped() {
+        let (told, later) = told_and_later();
+        let mut stops = Stops::new(vec![told.clone()], "alpha");
+        while let Some(order) = stops.poll_order(Instant::ZERO) {
+            if let Order::Run { id, run } = order {
+                let status = i32::from(run.ties.stops.is_none());
+                stops.handle_done(id, &Outcome::Exited(status), "", Instant::ZERO);
+            }
+        }
+        assert_eq!(stops.stopped(&[told]), [0]);
+        for recorded in later {
+            assert!(stops.stopped(&[recorded]).is_empty());
+        }
+    }
+
+    #[test]
+    fn a_service_that_does_not_stop_hides_none_that_only_the_record_has() {
+        let (told, later) = told_and_later();
+        for recorded in later {
+            let mut cleanup = Cleanup::new(vec![told.clone()]);
+            cleanup.begin();
+            cleanup.handle_stopped(&Stops::new(vec![told.clone()], "alpha"), false);
+            let groups = vec![recorded];
+            let step = cleanup.handle_record(Found { groups: groups.clone(), ..Found::default() });
+            assert!(matches!(step, Step::Stop(stopped) if stopped == groups));
+        }
     }
 
     #[test]

@@ -135,12 +135,16 @@ impl Stops {
         unstopped.collect()
     }
 
-    /// Returns the numbers of the groups that leave the record, since all their services have
-    /// stopped.
-    pub fn stopped(&self) -> impl Iterator<Item = usize> {
-        let had_services = |index: &usize| !self.groups[*index].services.is_empty();
-        let recorded = (0..self.groups.len()).filter(had_services);
-        recorded.filter(|index| self.teardown.unstopped(*index).is_none())
+    /// Returns the numbers of the groups that leave the `record`, since all that it has of them has
+    /// stopped. A supervisor that was held up may not have been told of all.
+    pub fn stopped(&self, record: &[Started]) -> Vec<usize> {
+        let has_stopped = |index: &usize| {
+            let group = &self.groups[*index];
+            !group.services.is_empty()
+                && self.teardown.unstopped(*index).is_none()
+                && record.get(*index).is_none_or(|recorded| group.covers(recorded))
+        };
+        (0..self.groups.len()).filter(has_stopped).collect()
     }
 }
 
