@@ -13,6 +13,9 @@ use crate::fingerprint::Fingerprint;
 const SETTLE: Duration = Duration::from_millis(50);
 /// Tests begin at multiples of this, when the node is awake anyway.
 const TICK: Duration = Duration::from_millis(1000);
+/// No test of programs has a shorter period than this for each such test. Every result costs a turn
+/// over all services, so that with fixed periods the load would grow with their square.
+const PROGRAM_TIME: Duration = Duration::from_millis(100);
 
 /// One precondition that the host tests again and again.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -170,8 +173,13 @@ pub(crate) struct Schedule {
 
 impl Schedule {
     /// Goes on with these tests. Those that have not changed keep their results.
-    pub(crate) fn configure(&mut self, tests: Vec<Test>, now: Instant) {
+    pub(crate) fn configure(&mut self, mut tests: Vec<Test>, now: Instant) {
         let mut known = core::mem::take(&mut self.entries);
+        let is_of_programs = |test: &&mut Test| test.lane() == Lane::Programs;
+        let shortest = PROGRAM_TIME.times(tests.iter_mut().filter(is_of_programs).count() as u64);
+        for test in tests.iter_mut().filter(is_of_programs) {
+            test.period = test.period.max(shortest);
+        }
         for test in tests {
             let at = known.iter().position(|it| it.test.id == test.id);
             self.entries.push(match at {

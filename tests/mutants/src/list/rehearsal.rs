@@ -283,6 +283,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "many-programs-keep-their-period",
+        "Hundreds of programs are tested less often.",
+        &[Change {
+            file: "core/node/src/rehearsal/schedule.rs",
+            find: "test.period.max(shortest)",
+            replace: "test.period.max(shortest.times(0))",
+        }],
+    ),
+    caught(
         "each-routine-test-is-reviewed",
         "A run of tests that bring no news gets one review.",
         &[Change {

@@ -218,24 +218,30 @@ fn a_changing_number_of_many_findings_is_told_once_a_second() {
     assert_eq!(told.sum::<u16>(), 200);
 }
 
-#[test]
-fn a_run_of_tests_that_pass_is_told_at_its_end() {
-    let mut world = after(pair(), &[]);
-    let (mut ended, mut notes) = (0, 0);
+/// What a node has done with its tests of programs.
+#[derive(Debug, Default)]
+struct Work {
+    ended: u64,
+    notes: u64,
+}
+
+/// Gives a node so many tests that pass, and lets it run for `span_ms`.
+fn work_with_programs(count: u64, span_ms: u64) -> Work {
+    let (mut world, mut work) = (after(pair(), &[]), Work::default());
     world.command(1, |node, mut now| {
         let (condition, period) =
-            (Condition::new(Kind::Program, None), Duration::from_millis(60_000));
+            (Condition::new(Kind::Program, None), Duration::from_millis(20_000));
         let test =
             |id: u64| Test { id: id.into(), condition: condition.clone(), timeout: period, period };
-        node.set_tests((100..150).map(test).collect(), now);
-        let end = now + Duration::from_millis(1100);
+        node.set_tests((100..100 + count).map(test).collect(), now);
+        let end = now + Duration::from_millis(span_ms);
         while now < end {
             let mut running = None;
             node.wake(Wake::Host, now);
             loop {
                 match node.poll(now, &mut [0; MAX_FRAME_LEN]) {
                     Effect::Test(schedule::Order::Begin(id)) => running = Some(id),
-                    Effect::Note(Note::Evidence(_)) => notes += 1,
+                    Effect::Note(Note::Evidence(_)) => work.notes += 1,
                     Effect::Sleep(_) => break,
                     _ => {}
                 }
@@ -243,11 +249,24 @@ fn a_run_of_tests_that_pass_is_told_at_its_end() {
             now = now + Duration::from_millis(1);
             if let Some(id) = running {
                 node.handle_tested(id, Some(Outcome::Holds), now);
-                ended += 1;
+                work.ended += 1;
             }
         }
     });
-    assert!(ended == 50 && notes < 10, "{notes} notes for {ended} tests");
+    work
+}
+
+#[test]
+fn a_run_of_tests_that_pass_is_told_at_its_end() {
+    let work = work_with_programs(50, 1100);
+    assert!(work.ended == 50 && work.notes < 10, "{work:?}");
+}
+
+#[test]
+fn only_hundreds_of_programs_are_tested_less_often() {
+    assert_eq!(work_with_programs(200, 25_000).ended, 2 * 200);
+    assert_eq!(work_with_programs(500, 25_000).ended, 500);
+    assert_eq!(work_with_programs(500, 50_000).ended, 2 * 500);
 }
 
 #[test]
