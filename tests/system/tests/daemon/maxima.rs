@@ -71,12 +71,16 @@ fn tables() -> String {
     text
 }
 
-fn wait(what: &str, mut condition: impl FnMut() -> bool) {
+fn wait_while(mut find_obstacle: impl FnMut() -> Option<String>) {
     let begun = Instant::now();
-    while !condition() {
-        assert!(begun.elapsed() < PATIENCE, "waited for: {what}");
+    while let Some(obstacle) = find_obstacle() {
+        assert!(begun.elapsed() < PATIENCE, "{obstacle}");
         trial::pause(2000);
     }
+}
+
+fn wait(what: &str, mut condition: impl FnMut() -> bool) {
+    wait_while(|| (!condition()).then(|| format!("waited for: {what}")));
 }
 
 fn lines(trial: &Trial, file: &str) -> usize {
@@ -144,7 +148,12 @@ fn begin(trial: &mut Trial, nodes: &[&str]) {
     trial.write_script("s", SCRIPT);
     fs::create_dir(trial.cluster().directory().join("runs")).unwrap();
     trial.start_all();
-    wait("all is well", || nodes.iter().all(|name| trial.is_good(name)));
+    wait_while(|| {
+        nodes.iter().find_map(|name| {
+            let status = trial.ask(name, &["status"]);
+            (!status.starts_with("GOOD")).then(|| format!("{name} says: {status:.1000}"))
+        })
+    });
     assert_eq!(lines(trial, "starts"), GROUPS * SERVICES, "none was restarted");
 }
 
