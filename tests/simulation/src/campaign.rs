@@ -150,8 +150,11 @@ impl Campaign {
                 tally.add(&plan, &report);
                 tally.twice += u64::from(seed.is_multiple_of(TWICE));
                 tally.spent = spent().saturating_sub(begun);
-                if let Some(verdict) = wrong {
-                    failure.get_or_insert(Failure { plan, verdict });
+                // Which of two seeds ends first must not decide which is named.
+                if let Some(verdict) = wrong
+                    && failure.as_ref().is_none_or(|other: &Failure| seed < other.plan.seed)
+                {
+                    *failure = Some(Failure { plan, verdict });
                 }
                 if told.elapsed() > Duration::from_secs(10) {
                     *told = Instant::now();
@@ -195,4 +198,18 @@ const fn word(assumption: Assumption) -> &'static str {
 /// Returns how much of the processors' time this process has used.
 fn spent() -> Duration {
     clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).map_or(Duration::ZERO, Duration::from)
+}
+
+/// Reads how long seeds are to be played: `90s`, `10m` or `2h`.
+#[must_use]
+pub fn parse_span(word: &str) -> Option<Duration> {
+    let at = word.len().checked_sub(1)?;
+    let (digits, unit) = word.split_at_checked(at)?;
+    let unit = match unit {
+        "s" => 1,
+        "m" => 60,
+        "h" => 3600,
+        _ => return None,
+    };
+    Some(Duration::from_secs(digits.parse::<u64>().ok()?.checked_mul(unit)?))
 }

@@ -5,7 +5,6 @@
 
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a test fails")]
 
-pub mod accidents;
 pub mod archive;
 pub mod client;
 
@@ -56,7 +55,8 @@ pub struct Site {
     pub nodes: Vec<&'static str>,
     /// The major version that is installed.
     pub version: String,
-    program: String,
+    /// The index of the database's group. That of the readers comes next.
+    group: usize,
     writers: Vec<Writer>,
 }
 
@@ -65,20 +65,26 @@ impl Site {
     /// Nothing is installed or started yet.
     #[must_use]
     pub fn build(program: &str, servers: usize, spans: &str) -> Self {
+        let setup = if servers == 2 { Setup::pair() } else { Setup::three() };
+        let setup = setup.with_group("read", &[]).with_spans(spans).with_longest_promise("5s");
+        let site = Self::with_setup(program, setup, 0);
+        site.configure("Setting it up");
+        site
+    }
+
+    /// Builds the servers of `setup`, whose `group` is to be that of the database.
+    #[must_use]
+    pub fn with_setup(program: &str, setup: Setup, group: usize) -> Self {
         let path = needs::program("/usr/lib/postgresql/*/bin/postgres");
         let version = path.iter().nth(4).expect("a version").to_string_lossy().into_owned();
         sandbox::unshare_mounts();
-        let setup = if servers == 2 { Setup::pair() } else { Setup::three() };
-        let setup = setup.with_group("read", &[]).with_spans(spans).with_longest_promise("5s");
         let mut trial = Trial::build(program, setup);
         trial.write_script("machine", include_str!("postgres/machine.sh"));
         fs::create_dir(trial.cluster().directory().join("srv")).expect("a folder");
         let wrapper = trial.cluster().directory().join("machine");
         trial.cluster_mut().set_wrapper(&wrapper);
-        let nodes = ["alpha", "beta", "gamma"][..servers].to_vec();
-        let mut site =
-            Self { trial, nodes, version, program: program.to_owned(), writers: Vec::new() };
-        site.configure("Setting it up");
+        let nodes = trial.nodes().to_vec();
+        let mut site = Self { trial, nodes, version, group, writers: Vec::new() };
         for node in site.nodes.clone() {
             let disk = site.disk(node);
             fs::create_dir(&disk).expect("a folder");
@@ -129,7 +135,7 @@ impl Site {
     pub fn begin_writing(&mut self) -> &'static str {
         let primary = self.await_good();
         self.sql(primary, TABLE);
-        self.write_to(client::ADDRESS);
+        self.write_to(&self.service_address());
         self.await_rows();
         primary
     }
@@ -201,7 +207,8 @@ impl Site {
             format!("{rows:?}").trim_matches(['[', ']'])
         );
         self.await_that("the readers are served", |site| {
-            let answer = site.connect_to(client::READERS).and_then(|mut it| it.ask(&sql).ok());
+            let answer =
+                site.connect_to(&site.readers_address()).and_then(|mut it| it.ask(&sql).ok());
             answer.is_some_and(|it| it == ["t"])
         });
     }
@@ -209,6 +216,16 @@ impl Site {
     /// Takes all connections that a server has left.
     pub fn use_up_connections(&mut self, node: &str) -> Vec<Connection> {
         std::iter::from_fn(|| self.connect(node)).collect()
+    }
+
+    fn service_address(&self) -> String {
+        format!("10.77.0.{}", 100 + self.group)
+    }
+
+    /// Returns the virtual IP of the readers.
+    #[must_use]
+    pub fn readers_address(&self) -> String {
+        format!("10.77.0.{}", 101 + self.group)
     }
 
     /// Returns the address of a server.
@@ -266,7 +283,7 @@ impl Site {
 
     /// Returns the server that holds the group, if all say GOOD.
     fn good_primary(&self) -> Option<&'static str> {
-        let holder = self.trial.holder(0)?;
+        let holder = self.trial.holder(self.group)?;
         let is_good = self.nodes.iter().all(|node| self.trial.is_good(node));
         self.nodes.iter().copied().find(|node| is_good && *node == holder)
     }
@@ -320,7 +337,7 @@ impl Site {
     /// Demands that rows are written, and that none is lost.
     pub fn audit(&mut self) {
         self.await_rows();
-        let lost = self.lost_at(client::ADDRESS);
+        let lost = self.lost_at(&self.service_address());
         assert!(lost.is_empty(), "{} acknowledged rows are lost: {lost:?}", lost.len());
         self.trial.expect_one_holder_at_most();
     }

@@ -297,6 +297,12 @@ impl Trial {
         });
     }
 
+    /// Returns the servers.
+    #[must_use]
+    pub fn nodes(&self) -> &[&'static str] {
+        &self.setup.nodes
+    }
+
     /// Returns how many groups there are.
     #[must_use]
     pub const fn groups(&self) -> usize {

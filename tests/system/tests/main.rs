@@ -15,8 +15,8 @@ mod laboratory;
 mod mac;
 mod names;
 mod pacemaker;
+mod plans;
 mod postgres;
-mod rounds;
 
 /// The program that is tried.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_subject");

@@ -12,7 +12,7 @@ mod routine;
 mod standbys;
 
 use lifesign_control::report::AlertKind;
-use lifesign_system_tests::postgres::{PATIENT, Site, TABLE, accidents, client, printed};
+use lifesign_system_tests::postgres::{PATIENT, Site, TABLE, client, printed};
 use lifesign_system_tests::sandbox;
 use lifesign_tests::needs;
 use nix::sys::signal::Signal;
@@ -210,12 +210,5 @@ fn a_replica_whose_route_gives_it_another_address_is_copied_and_stays_current() 
         site.await_that("it is back", |site| site.sql("alpha", senders) == "10.77.0.22|sync");
         move_to(site, "beta");
         site.audit();
-    });
-}
-
-#[test]
-fn accidents_that_overlap_lose_no_row() {
-    installed(2, |site| {
-        accidents::play(site, "stop", (1, 8), &|line| println!("{line}"));
     });
 }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use lifesign_tests::campaign::{Campaign, Failure, Tally, years};
+use lifesign_tests::campaign::{Campaign, Failure, Tally, parse_span, years};
 use lifesign_tests::plan::{Plan, Profile, Report};
 use lifesign_tests::shrink::shrink;
 use lifesign_tests::trace::Trace;
@@ -104,7 +104,7 @@ fn parse(words: &[String]) -> Option<Options> {
             "--seeds" => options.seeds = number(words.next()?)?,
             "--from" => options.from = number(words.next()?)?,
             "--for" => {
-                options.span = Some(span(words.next()?)?);
+                options.span = Some(parse_span(words.next()?)?);
                 options.seeds = u64::MAX;
             }
             "--jobs" => options.jobs = usize::try_from(number(words.next()?)?).ok()?,
@@ -128,18 +128,6 @@ fn number(word: &str) -> Option<u64> {
         None => word.parse().ok()?,
     };
     Some(number & i64::MAX.cast_unsigned())
-}
-
-fn span(word: &str) -> Option<Duration> {
-    let at = word.len().checked_sub(1)?;
-    let (digits, unit) = word.split_at_checked(at)?;
-    let unit = match unit {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3600,
-        _ => return None,
-    };
-    Some(Duration::from_secs(digits.parse::<u64>().ok()?.checked_mul(unit)?))
 }
 
 /// Plays one plan, tells it, and returns whether it was good.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Site, client};
+use super::Site;
 
 /// Settings for an archive that takes a file whole or not at all, and again if it is the same.
 pub const CAREFUL: &str = "restore_command = 'gunzip </srv/%f >%p'\n\
@@ -31,7 +31,9 @@ impl Site {
 
     /// Demands that the base backup and the archive have every acknowledged row.
     pub fn audit_archive(&mut self, primary: &str) {
-        assert!(!self.acknowledged().is_empty() && self.lost_at(client::ADDRESS).is_empty());
+        assert!(
+            !self.acknowledged().is_empty() && self.lost_at(&self.service_address()).is_empty()
+        );
         let lost = self.lost_in_archive(primary);
         assert!(lost.is_empty(), "the archive lacks {} rows from {:?}", lost.len(), lost.first());
     }

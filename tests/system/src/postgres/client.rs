@@ -18,8 +18,6 @@ use lifesign::system::clock;
 
 /// The service address.
 pub const ADDRESS: &str = "10.77.0.100";
-/// The address of the readers' group.
-pub const READERS: &str = "10.77.0.101";
 
 /// The field of an error by which a standby refuses a write.
 const READ_ONLY: &str = "C25006";

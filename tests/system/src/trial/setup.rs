@@ -84,6 +84,13 @@ impl Setup {
         Self { nodes: nodes.to_vec(), has_witness: false, groups, ..Self::pair() }
     }
 
+    /// Returns the setup with a witness server or without one.
+    #[must_use]
+    pub const fn with_witness(mut self, has_witness: bool) -> Self {
+        self.has_witness = has_witness;
+        self
+    }
+
     /// Returns servers without a quorum server, each with a serial line to a dongle that is the
     /// only witness and can reset all of them, and with spans for such lines on a busy machine.
     #[must_use]

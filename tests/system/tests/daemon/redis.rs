@@ -3,11 +3,12 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use lifesign_control::report::AlertKind;
 use lifesign_system_tests::brake::Brake;
+use lifesign_system_tests::redis::{self, ask, path};
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_tests::needs;
 use nix::sys::signal::{Signal, kill};
@@ -16,13 +17,8 @@ use nix::unistd::Pid;
 use super::floor::floors;
 use crate::PROGRAM;
 
-const PAGE: &str = include_str!("../../../../linux/docs/redis.md");
 const SERVERS: [&str; 2] = ["alpha", "beta"];
 const SERVICE: &str = "10.77.0.100";
-
-fn path(trial: &Trial, server: &str, name: &str) -> PathBuf {
-    trial.cluster().directory().join(format!("of-{server}/{name}"))
-}
 
 /// Runs `body` before any daemon is started. Each server is given some commands before the recipe.
 fn installed(before: [&str; 2], body: impl FnOnce(&mut Trial)) {
@@ -31,30 +27,15 @@ fn installed(before: [&str; 2], body: impl FnOnce(&mut Trial)) {
     if !needs::is_bpf_under_test() {
         needs::skip("a user namespace has no user redis; run `tests/run only redis::` as root");
     }
-    let page = PAGE.replace("/etc/lifesign/redis", "/etc/redis/password");
-    let blocks: Vec<&str> = page.split("```").skip(1).step_by(2).collect();
-    let service = &blocks[1][blocks[1].find("[[group.service]]").unwrap()..];
+    let group = redis::group();
+    let service = &group[group.find("[[group.service]]").unwrap()..];
     let setup = Setup::pair().with_guard("stop").with_longest_promise("5s");
     trial::run(PROGRAM, setup.with_services(service), |trial| {
         for (name, before) in SERVERS.into_iter().zip(before) {
-            for folder in ["etc", "data", "log"] {
-                fs::create_dir_all(path(trial, name, folder)).unwrap();
-            }
-            fs::copy("/etc/redis/redis.conf", path(trial, name, "etc/redis.conf")).unwrap();
-            fs::write(path(trial, name, "recipe"), format!("{before}{}", blocks[0])).unwrap();
+            redis::install(trial, name, before);
         }
-        trial.write_script("machine", include_str!("redis/machine.sh"));
-        let wrapper = trial.cluster().directory().join("machine");
-        trial.cluster_mut().set_wrapper(&wrapper);
         body(trial);
     });
-}
-
-fn ask(trial: &mut Trial, host: &str, words: &str) -> String {
-    let mut command = needs::command(&format!("redis-cli -h {host} {words}"));
-    command.env("REDISCLI_AUTH", "a long password of your own");
-    let output = trial.cluster_mut().lab_mut().machine("client").within(|| command.output());
-    String::from_utf8(output.unwrap().stdout).unwrap().trim().to_owned()
 }
 
 fn count(trial: &mut Trial) -> String {
@@ -305,7 +286,7 @@ fn real_valkey_does_the_same() {
     }
     installed([ONE, ""], |trial| {
         // Its user may not be able to enter the project's folder.
-        let script = include_str!("redis/machine.sh").replace(
+        let script = redis::MACHINE.replace(
             "systemctl() {",
             &format!(
                 "mkdir /run/valkey; mount --bind {} /run/valkey\n\

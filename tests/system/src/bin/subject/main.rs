@@ -4,16 +4,15 @@
 //! begin with none of their names are for `lifesign`. Called as `lifesign-web`, it is that.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for the terminal")]
 
-mod accidents;
 mod changes;
 mod compare;
 mod dongle_figures;
 mod forwarding;
 mod fuzz;
 mod patroni;
+mod plans;
 mod proxies;
 mod record_cost;
-mod rounds;
 mod scale;
 mod upgrades;
 
@@ -36,10 +35,10 @@ struct Tool {
 }
 
 const TOOLS: [Tool; 15] = [
-    rounds::TOOL,
+    plans::TOOL,
+    plans::ONE,
     compare::TOOL,
     compare::bare::TOOL,
-    accidents::TOOL,
     patroni::TOOL,
     scale::TOOL,
     forwarding::TOOL,

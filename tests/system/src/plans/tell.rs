@@ -1,6 +1,7 @@
-//! What is told of a round that went wrong, so that a stranger can see why.
+//! What is kept of a plan, and told of one that went wrong, so that a stranger can see why.
 
-use std::fs;
+use std::path::Path;
+use std::{fs, io};
 
 use super::scenery::GROUPS;
 use super::stage::Stage;
@@ -46,6 +47,25 @@ impl Stage {
         let lines: Vec<&str> = ledger.lines().collect();
         let last = lines[lines.len().saturating_sub(LAST)..].join("\n");
         text + &format!("--- what the services wrote last\n{last}\n")
+    }
+
+    /// Copies the journals, the files, the ledger and the logs of the databases into a `folder`.
+    pub(super) fn keep_logs(&self, folder: &Path) -> io::Result<()> {
+        let directory = self.trial.cluster().directory();
+        for name in self.shape.nodes() {
+            let places = ["of", "disk"].map(|kind| directory.join(format!("{kind}-{name}/log")));
+            for log in places.iter().flat_map(fs::read_dir).flatten() {
+                fs::copy(log?.path(), folder.join(format!("{name}.database.log")))?;
+            }
+        }
+        for entry in fs::read_dir(directory)? {
+            let name = entry?.file_name();
+            let endings = [".journal", ".toml", ".log", "ledger"];
+            if endings.iter().any(|ending| name.to_string_lossy().ends_with(ending)) {
+                fs::copy(directory.join(&name), folder.join(&name))?;
+            }
+        }
+        fs::write(folder.join("deeds"), self.seen(0))
     }
 
     /// Returns how each node says that things are, and why.

@@ -1,14 +1,13 @@
 //! What is measured in rounds, and the bounds that follow from the settings.
 
 use core::fmt;
-use std::collections::BTreeMap;
 use std::fs;
 
 use lifesign::net::connections::note::MARK;
 use lifesign_core::frame::MAX_FRAME_LEN;
 use serde_json::Value;
 
-use super::scenery::{GROUPS, Shape};
+use super::scenery::GROUPS;
 use super::stage::{Outcome, Stage};
 use crate::trial::pause;
 
@@ -44,8 +43,6 @@ pub struct Figures {
     pub packets: Vec<Ratio>,
     /// Bytes of one heartbeat on the wire, with all headers, by the longest that there can be.
     pub bytes: Vec<Ratio>,
-    /// How long each round took, in seconds, by its kind.
-    pub rounds: BTreeMap<&'static str, Vec<f64>>,
 }
 
 impl Figures {
@@ -53,11 +50,6 @@ impl Figures {
     #[must_use]
     pub fn told(&self) -> String {
         let mut text = String::new();
-        for (kind, seconds) in &self.rounds {
-            if let Some(spread) = Spread::of(seconds) {
-                text += &format!("{kind:16} {:4} rounds, {spread:.1} s\n", seconds.len());
-            }
-        }
         for (what, unit, ratios) in self.measured() {
             let found: Vec<f64> = ratios.iter().map(|ratio| ratio.found).collect();
             let parts: Vec<f64> = ratios.iter().map(|ratio| ratio.of()).collect();
@@ -68,18 +60,6 @@ impl Figures {
             }
         }
         text
-    }
-
-    /// Returns what is much larger than others of the same run, each a sentence.
-    #[must_use]
-    pub fn outliers(&self) -> Vec<String> {
-        let outlier = |(what, unit, ratios): (&str, &str, &[Ratio])| {
-            let found: Vec<f64> = ratios.iter().map(|ratio| ratio.found).collect();
-            let spread = Spread::of(&found)?;
-            let is_far = spread.most > MOST_OF_MEDIAN * spread.median;
-            is_far.then(|| format!("{what}: {spread:.0} {unit}"))
-        };
-        self.measured().into_iter().filter_map(outlier).collect()
     }
 
     /// Returns the failovers that took much longer than their bound, each a sentence.
@@ -101,9 +81,6 @@ impl Figures {
 /// How much more than its bound a failover may take on a machine that does other things: the bound
 /// speaks of the clocks and the network, and not of processors.
 const MOST_OF_BOUND: f64 = 2.0;
-
-/// How much more than the median of its run anything may be.
-const MOST_OF_MEDIAN: f64 = 2.0;
 
 /// The least, the median and the most of some figures.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -167,7 +144,7 @@ impl Stage {
     pub(super) fn bandwidth(&mut self, figures: &mut Figures) -> Outcome {
         let heartbeat_ms = self.checked()?["heartbeat_ms"].as_f64().unwrap_or(f64::NAN);
         // One frame for all nodes, and one for the quorum server.
-        let copies = if self.shape == Shape::Pair { 2e3 } else { 1e3 };
+        let copies = if self.shape.has_witness() { 2e3 } else { 1e3 };
         self.trial.lab().switch().set_asking(false);
         self.count_heartbeats();
         pause(ANNOUNCED_MS);
@@ -260,15 +237,5 @@ mod tests {
         assert_eq!(spread(&[4.0]).as_deref(), Some("4 / 4 / 4"));
         assert_eq!(spread(&[9.0, 1.0]).as_deref(), Some("1 / 5 / 9"));
         assert_eq!(spread(&[9.0, 1.0, 2.0]).as_deref(), Some("1 / 2 / 9"));
-    }
-
-    #[test]
-    fn what_is_far_from_the_rest_of_its_run_is_told() {
-        let ratio = |found: f64| Ratio { found, bound: 1.0 };
-        let detection = vec![ratio(10.0), ratio(11.0), ratio(20.0)];
-        let mut figures = Figures { detection, ..Figures::default() };
-        assert_eq!(figures.outliers(), Vec::<String>::new());
-        figures.detection[2] = ratio(23.0);
-        assert_eq!(figures.outliers(), ["crash to first answer: 10 / 11 / 23 ms"]);
     }
 }

@@ -6,6 +6,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::kind::{Kind, Round};
+use super::ledger::Remark;
 use super::measure::{Figures, Ratio};
 use super::scenery::{DISK, GROUPS, services_of};
 use super::stage::{Outcome, Stage};
@@ -16,10 +17,10 @@ const A_WHILE_MS: u64 = 3_000;
 
 impl Stage {
     /// Plays a round on a cluster that is whole, and leaves it whole.
-    ///
-    /// # Errors
-    /// What was not as it was to be.
-    pub fn play(&mut self, round: &Round, figures: &mut Figures) -> Result<(), String> {
+    pub(super) fn play(&mut self, round: &Round, figures: &mut Figures) -> Outcome {
+        if !self.shape.is_plain() || self.storm.has_been {
+            return Err("a round needs a plain cluster that has had no storm".to_owned());
+        }
         let mut random = round.random.clone();
         for group in 0..GROUPS.len() {
             let name = random.pick(self.shape.nodes());
@@ -29,7 +30,15 @@ impl Stage {
         self.set_loss(round.loss_ppm);
         self.play_kind(round.kind, &mut random, figures)?;
         self.set_loss(0);
-        self.settle("all is whole in the end")
+        self.settle("all is whole in the end")?;
+        self.remark("*", Remark::Whole);
+        Ok(())
+    }
+
+    /// Brings the groups with services to one node.
+    pub(super) fn gather(&mut self, name: &'static str) -> Outcome {
+        (0..GROUPS.len()).try_for_each(|group| self.place(group, name))?;
+        self.settle(&format!("{name} has the groups"))
     }
 
     fn play_kind(&mut self, kind: Kind, random: &mut Random, figures: &mut Figures) -> Outcome {
@@ -268,7 +277,7 @@ impl Stage {
         kill(Pid::from_raw(id), Signal::SIGKILL).map_err(|errno| errno.to_string())?;
         // What the others do about it may take a while: then the init system has its turn.
         self.wait(A_WHILE_MS)?;
-        self.start_again(name);
+        self.start_again(name)?;
         if self.daemon_processes(name).contains(&ids[0]) {
             // A daemon that has lost a helper goes on and says so; its operator restarts it.
             let begun_us = self.trial.lab().now_us();

@@ -1,19 +1,21 @@
 //! What the services themselves wrote down about their starts and stops.
 //!
-//! A line is the node, the group, the service, a word and the token. The words are `starting`,
-//! `started`, `stopping` and `stopped`; whoever plays the rounds adds `gone` for a node on which
-//! nothing can run any more, of one group or, by `*`, of all.
+//! A line is the node, the group, the service, a word, the token and the time. The words are
+//! `starting`, `started`, `stopping` and `stopped`. With `beside`, another node stands in place of
+//! the token: the group ran there when this service had begun. The player adds [`Remark`]s.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The services whose records are read, and the laws that they keep.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Ledger {
     groups: Vec<Listed>,
     read: usize,
     /// Where each service may run: what began to start there and has not stopped.
     running: BTreeMap<(String, String), Vec<String>>,
     tokens: BTreeMap<String, (u64, String)>,
+    hampered: BTreeSet<String>,
+    is_edited: bool,
 }
 
 /// A group whose services keep records.
@@ -23,15 +25,44 @@ pub(super) struct Listed {
     pub(super) name: &'static str,
     /// Its services, in the order of their start.
     pub(super) services: &'static [&'static str],
-    /// Whether they never run on two nodes.
-    pub(super) is_exclusive: bool,
+    pub(super) protection: Protection,
+}
+
+/// When the services of a group must not run on two nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Protection {
+    None,
+    /// Unless one of the two is [hampered](Remark::Hampered), which `safety.md` excepts.
+    WhileAble,
+    Always,
+}
+
+/// What the player writes about a node, or about all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Remark {
+    /// Nothing runs there any more.
+    Gone,
+    /// It may be unable to stop its services, or start one late.
+    Hampered,
+    /// Groups may have other names and services, so tokens and order say nothing.
+    Edited,
+    /// Neither is so any more.
+    Whole,
+}
+
+impl Remark {
+    const ALL: [Self; 4] = [Self::Gone, Self::Hampered, Self::Edited, Self::Whole];
+
+    pub(super) const fn word(self) -> &'static str {
+        ["gone", "hampered", "edited", "whole"][self as usize]
+    }
 }
 
 impl Ledger {
     /// Returns the ledger of these groups, in which nothing has been read.
     #[must_use]
-    pub(super) const fn new(groups: Vec<Listed>) -> Self {
-        Self { groups, read: 0, running: BTreeMap::new(), tokens: BTreeMap::new() }
+    pub(super) fn new(groups: Vec<Listed>) -> Self {
+        Self { groups, ..Self::default() }
     }
 
     /// Reads what has been added to the text since, and returns which laws it broke.
@@ -44,18 +75,19 @@ impl Ledger {
 
     fn judge(&mut self, line: &str) -> Option<String> {
         let words: Vec<&str> = line.split(' ').collect();
-        let &[node, group, service, what, token] = words.as_slice() else {
+        let &[node, group, service, what, token, ..] = words.as_slice() else {
             return Some(format!("no line of a service: {line}"));
         };
-        if what == "gone" {
-            let gone = self.running.iter_mut().filter(|((of, _), _)| group == "*" || of == group);
-            gone.for_each(|(_, nodes)| nodes.retain(|name| name != node));
+        if let Some(remark) = Remark::ALL.into_iter().find(|remark| remark.word() == what) {
+            self.take_in(node, remark);
             return None;
         }
         let Some(listed) = self.groups.iter().find(|listed| listed.name == group).cloned() else {
             return Some(format!("no group of this name: {line}"));
         };
         let broken = match what {
+            "beside" => self.judge_overlap(&listed, [node, token]),
+            _ if self.is_edited => None,
             "starting" => self.judge_start(&listed, node, service, token),
             "stopping" => self.judge_stop(&listed, node, service),
             _ => None,
@@ -69,6 +101,32 @@ impl Ledger {
         broken.map(|why| format!("{line}: {why}"))
     }
 
+    fn take_in(&mut self, node: &str, remark: Remark) {
+        match remark {
+            Remark::Gone => {
+                self.running.values_mut().for_each(|nodes| nodes.retain(|name| name != node));
+            }
+            Remark::Hampered => _ = self.hampered.insert(node.to_owned()),
+            Remark::Edited => {
+                self.is_edited = true;
+                self.tokens.clear();
+            }
+            Remark::Whole => {
+                self.is_edited = false;
+                self.hampered.clear();
+            }
+        }
+    }
+
+    fn judge_overlap(&self, listed: &Listed, nodes: [&str; 2]) -> Option<String> {
+        let is_broken = match listed.protection {
+            Protection::None => false,
+            Protection::WhileAble => !nodes.iter().any(|node| self.hampered.contains(*node)),
+            Protection::Always => true,
+        };
+        is_broken.then(|| "it runs on two nodes".to_owned())
+    }
+
     fn judge_start(
         &mut self,
         listed: &Listed,
@@ -77,16 +135,12 @@ impl Ledger {
         token: &str,
     ) -> Option<String> {
         let token: u64 = token.parse().ok()?;
-        let last = self.tokens.insert(listed.name.to_owned(), (token, node.to_owned()));
-        let elsewhere = |service: &str| {
-            let nodes = self.running.get(&(listed.name.to_owned(), service.to_owned()));
-            nodes.into_iter().flatten().find(|name| *name != node).cloned()
+        let may_be_late = listed.protection != Protection::Always && self.hampered.contains(node);
+        let last = if may_be_late {
+            None
+        } else {
+            self.tokens.insert(listed.name.to_owned(), (token, node.to_owned()))
         };
-        if listed.is_exclusive
-            && let Some(other) = listed.services.iter().find_map(|service| elsewhere(service))
-        {
-            return Some(format!("it may still run on {other}"));
-        }
         if let Some((last, before)) = last
             && (token < last || token == last && before != node)
         {
@@ -115,8 +169,9 @@ mod tests {
 
     fn judged(lines: &[&str]) -> Vec<String> {
         let mut ledger = Ledger::new(vec![
-            Listed { name: "g", services: &["db", "web"], is_exclusive: true },
-            Listed { name: "h", services: &["x"], is_exclusive: false },
+            Listed { name: "g", services: &["db", "web"], protection: Protection::Always },
+            Listed { name: "s", services: &["x"], protection: Protection::WhileAble },
+            Listed { name: "h", services: &["x"], protection: Protection::None },
         ]);
         let mut text = String::new();
         let mut broken = Vec::new();
@@ -148,8 +203,8 @@ mod tests {
     #[test]
     fn each_law_is_noticed_when_it_is_broken() {
         let cases: [(&[&str], &str); 6] = [
-            (&["a g db starting 1", "b g db starting 2"], "may still run on a"),
-            (&["a g db starting 1", "a g db stopping 1", "b g db starting 2"], "still run on a"),
+            (&["a * * hampered 0", "* * * edited 0", "b g db beside a"], "two nodes"),
+            (&["a * * hampered 0", "* * * whole 0", "b s x beside a"], "two nodes"),
             (&["a g web starting 1"], "db comes first"),
             (&["a g db starting 1", "a g web starting 1", "a g db stopping 1"], "web stops first"),
             (&["a h x starting 2", "b h x starting 2"], "under token 2"),
@@ -164,21 +219,14 @@ mod tests {
 
     #[test]
     fn a_machine_that_is_gone_runs_nothing() {
-        let lines = ["a g db starting 1", "a * * gone 0", "b g db starting 2"];
-        assert_eq!(judged(&lines), Vec::<String>::new());
-    }
-
-    #[test]
-    fn what_is_gone_of_one_group_is_not_gone_of_another() {
-        let lines = ["a g db starting 1", "a h * gone 0", "b g db starting 2"];
+        let lines = ["a g db starting 1", "a * * gone 0", "a g web starting 2"];
         assert_eq!(judged(&lines).len(), 1);
-        let lines = ["a g db starting 1", "a g * gone 0", "b g db starting 2"];
-        assert_eq!(judged(&lines), Vec::<String>::new());
     }
 
     #[test]
-    fn only_exclusive_groups_wait_for_the_other_node() {
-        let lines = ["a h x starting 1", "b h x starting 2"];
+    fn a_group_may_run_twice_without_a_guard_or_where_nothing_can_stop_it() {
+        let lines = ["b h x beside a", "a * * hampered 0", "b s x beside a"];
         assert_eq!(judged(&lines), Vec::<String>::new());
+        assert_eq!(judged(&["c * * hampered 0", "b s x beside a"]).len(), 1);
     }
 }

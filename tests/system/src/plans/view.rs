@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::scenery::Shape;
-use crate::trial::WITNESS;
+use super::shape::Shape;
 
 /// How a member is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,12 +50,6 @@ impl View {
             holder: None,
             is_degraded: false,
         }
-    }
-
-    /// Returns the servers and the quorum server.
-    pub(super) fn members(&self) -> Vec<&'static str> {
-        let witness = (self.shape == Shape::Pair).then_some(WITNESS);
-        self.shape.nodes().iter().copied().chain(witness).collect()
     }
 
     /// Returns how `name` is.
@@ -119,7 +112,7 @@ impl View {
         let is_heard = |other: &&'static str| {
             self.state(other) == State::Up && (*other == name || self.hear(name, other))
         };
-        let heard = self.members().iter().filter(|other| is_heard(other)).count();
+        let heard = self.shape.members().iter().filter(|other| is_heard(other)).count();
         // Of three votes two are needed; where one is the witness's it breaks a tie.
         self.state(name) == State::Up && heard >= 2
     }
@@ -128,7 +121,7 @@ impl View {
     pub(super) fn is_whole(&self) -> bool {
         !self.is_degraded
             && self.cuts.is_empty()
-            && self.members().iter().all(|name| self.state(name) == State::Up)
+            && self.shape.members().iter().all(|name| self.state(name) == State::Up)
     }
 
     /// Returns whether `other` could hold something for all that `name` knows without a fence.
@@ -158,7 +151,7 @@ impl View {
             self.state(name) == State::Up && started_us.saturating_add(STEADY_US) <= at_us
         };
         let keeps = |holder: &&'static str| {
-            let members = self.members();
+            let members = self.shape.members();
             let supports = |name: &&&'static str| *name == holder || self.hear(name, holder);
             *holder != target
                 && (*holder == asker || self.hear(asker, holder))
@@ -185,6 +178,7 @@ const STEADY_US: u64 = 30_000_000;
 
 #[cfg(test)]
 mod tests {
+    use super::super::shape::Voters;
     use super::*;
 
     const LATE_US: u64 = 2 * STEADY_US;
@@ -195,8 +189,8 @@ mod tests {
 
     /// Returns three servers that are up, of which beta holds the group.
     fn three() -> View {
-        let mut view = View::new(Shape::Three);
-        view.members().into_iter().for_each(|name| view.note_started(name, 0));
+        let mut view = View::new(Shape::of(Voters::Three));
+        view.shape.members().into_iter().for_each(|name| view.note_started(name, 0));
         view.holder = Some("beta");
         view
     }

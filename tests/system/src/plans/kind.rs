@@ -1,8 +1,7 @@
 //! What a round does to the cluster.
 
-use core::fmt;
-
 use lifesign_tests::random::Random;
+use serde::{Deserialize, Serialize};
 
 /// What a round does; each ends with everything up and whole.
 ///
@@ -27,7 +26,8 @@ use lifesign_tests::random::Random;
 /// | `frozen` | none: a daemon stands still, and goes on |
 /// | `cable-pulled` | `IPaddrtest`: the holder's cable of the address |
 /// | `firewall-flushed`, `network-restarted`, `adapter-comes` | none: what people do to a server |
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Kind {
     /// One node is stopped, and started again.
     Flip,
@@ -99,34 +99,6 @@ impl Kind {
         Self::AdapterComes,
     ];
 
-    /// Returns the word for it.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Flip => "flip",
-            Self::Restart => "restart",
-            Self::OneByOne => "one-by-one",
-            Self::Together => "together",
-            Self::Rolling => "rolling",
-            Self::PartialStart => "partial-start",
-            Self::Standby => "standby",
-            Self::Split => "split",
-            Self::RedundantPath => "redundant-path",
-            Self::NearQuorum => "near-quorum",
-            Self::Crash => "crash",
-            Self::Stonith => "stonith",
-            Self::Detection => "detection",
-            Self::Bandwidth => "bandwidth",
-            Self::ServiceFails => "service-fails",
-            Self::ComponentFails => "component-fails",
-            Self::Frozen => "frozen",
-            Self::CablePulled => "cable-pulled",
-            Self::FirewallFlushed => "firewall-flushed",
-            Self::NetworkRestarted => "network-restarted",
-            Self::AdapterComes => "adapter-comes",
-        }
-    }
-
     /// Returns whether it may be played while the networks lose frames.
     #[must_use]
     pub const fn bears_loss(self) -> bool {
@@ -134,72 +106,20 @@ impl Kind {
     }
 }
 
-impl fmt::Display for Kind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.word())
-    }
-}
-
-/// One round; the seed and the number say everything about it.
+/// One round.
 #[derive(Clone, Debug)]
-pub struct Round {
-    /// The seed of the whole run.
-    pub seed: u64,
-    /// Which round of it, from 0.
-    pub number: u64,
-    /// What it does.
-    pub kind: Kind,
+pub(super) struct Round {
+    pub(super) kind: Kind,
     /// How many of a million frames between the members are lost while it lasts.
-    pub loss_ppm: u32,
+    pub(super) loss_ppm: u32,
     /// What is drawn while it is played.
-    pub random: Random,
+    pub(super) random: Random,
 }
 
 impl Round {
-    /// Draws the round with this number; as many rounds as there are kinds have each once.
-    #[must_use]
-    pub fn draw(seed: u64, number: u64) -> Self {
-        let count = Kind::ALL.len() as u64;
-        let mut order = Kind::ALL;
-        let mut shuffle = Random::new(seed ^ (number / count).wrapping_mul(0x00d1_b54a_32d1_92ed));
-        for last in (1..order.len()).rev() {
-            let other = usize::try_from(shuffle.below(last as u64 + 1)).unwrap_or(0);
-            order.swap(last, other);
-        }
-        let kind = order[usize::try_from(number % count).unwrap_or(0)];
-        Self::of_kind(kind, seed, number)
-    }
-
-    /// Draws a round of this kind.
-    #[must_use]
-    pub fn of_kind(kind: Kind, seed: u64, number: u64) -> Self {
-        let mut random = Random::new(seed.rotate_left(32) ^ number);
+    pub(super) fn new(kind: Kind, pick: u64) -> Self {
+        let mut random = Random::new(pick);
         let drawn = random.pick(&[0, 0, 0, 20_000, 50_000]);
-        let loss_ppm = if kind.bears_loss() { drawn } else { 0 };
-        Self { seed, number, kind, loss_ppm, random }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_kind_comes_once_in_as_many_rounds() {
-        let count = Kind::ALL.len() as u64;
-        for seed in 0..50 {
-            let mut words: Vec<&str> =
-                (count..2 * count).map(|number| Round::draw(seed, number).kind.word()).collect();
-            words.sort_unstable();
-            words.dedup();
-            assert_eq!(words.len(), Kind::ALL.len());
-        }
-    }
-
-    #[test]
-    fn a_round_is_drawn_alike_each_time() {
-        let [mut one, mut other] = [7, 7].map(|seed| Round::draw(seed, 40));
-        assert_eq!((one.kind, one.random.bits()), (other.kind, other.random.bits()));
-        assert_ne!(Round::draw(8, 40).random.bits(), one.random.bits());
+        Self { kind, loss_ppm: if kind.bears_loss() { drawn } else { 0 }, random }
     }
 }

@@ -61,6 +61,7 @@ pub(super) fn load_firewall(trial: &mut Trial, name: &str) {
                 iif lo accept
                 meta l4proto {{ icmp, igmp, ipv6-icmp }} accept
                 udp dport {{ 4790, 6940, {HOST_PORT} }} accept
+                tcp dport {{ 5432, 6379 }} accept
             }}
             chain forward {{
                 type filter hook forward priority 0; policy drop;

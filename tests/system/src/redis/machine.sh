@@ -20,6 +20,7 @@ if [ -e "$own/recipe" ]; then
     setpriv --reuid redis --regid redis --clear-groups \
         redis-server /etc/redis/redis.conf --daemonize no &
     until redis-cli ping 2>/dev/null; do sleep 0.1; done
+    # shellcheck source=/dev/null
     . "$own/recipe"
     rm "$own/recipe"
 fi

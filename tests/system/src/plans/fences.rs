@@ -5,8 +5,10 @@
 //! whose power was on starts again.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 
-use super::scenery::{DISK, GROUPS, Shape};
+use super::scenery::{DISK, GROUPS};
+use super::shape::Shape;
 use super::stage::{Outcome, Stage};
 use super::view::State;
 
@@ -25,7 +27,8 @@ const HEARD_US: u64 = 500_000;
 /// What stands in the settings of each server.
 pub(super) const TABLE: &str = "[[node.fence]]\nagent = \"DIRECTORY/fence_lab\"\n";
 
-/// The agent. It names itself by its number outside of its machine, and says when it began.
+/// The agent. It names itself by its process namespace and its number there, and says when it
+/// began.
 pub(super) const AGENT: &str = "#!/bin/sh
 while IFS== read -r key value; do
     case $key in action) action=$value ;; nodename) node=$value ;; esac
@@ -38,10 +41,11 @@ metadata) cat <<END
 END
 ;;
 reboot)
+    [ ! -e DIRECTORY/$node.FenceFails ] || exit 1
     read -r up rest </proc/uptime
-    read -r me rest </proc/self/stat
+    me=$(stat -Lc %i /proc/self/ns/pid).$$
     ask=DIRECTORY/fences/$me
-    echo \"$node $up\" >$ask.new && mv $ask.new $ask
+    echo \"$node $up\" >DIRECTORY/$me && mv DIRECTORY/$me $ask
     while [ -e $ask ]; do sleep 0.02; done ;;
 monitor | status) ;;
 *) exit 1 ;;
@@ -57,10 +61,8 @@ impl Stage {
         let place = self.trial.cluster().directory().join("fences");
         for entry in fs::read_dir(place).into_iter().flatten().flatten() {
             let path = entry.path();
-            let name = entry.file_name();
-            let Some(agent) = name.to_str().and_then(|name| name.parse().ok()) else { continue };
             let text = fs::read_to_string(&path).unwrap_or_default();
-            let asker = self.machine_of(agent);
+            let asker = self.machine_of(&entry.file_name().to_string_lossy());
             let done = match (asker, asked(self.shape, &text)) {
                 // It has been ended meanwhile, as somebody is back.
                 (None, Some(_)) => Ok(()),
@@ -82,7 +84,7 @@ impl Stage {
         // Who is heard again is known after a few heartbeats.
         let before = self.view_at(at_us.saturating_sub(HEARD_US)).objection(asker, target, at_us);
         let objection = self.view_at(at_us).objection(asker, target, at_us);
-        if let Some(why) = before.and(objection) {
+        if let Some(why) = before.and(objection).filter(|_| !self.storm.is_on) {
             return Err(format!("{asker} has {target} fenced, and {why}"));
         }
         self.note_deed(format!("{target} is fenced for {asker}"));
@@ -96,12 +98,19 @@ impl Stage {
         Ok(())
     }
 
-    /// Returns the server on whose machine a process runs.
-    fn machine_of(&mut self, process: i32) -> Option<&'static str> {
+    /// Returns the server on whose machine an `agent` runs.
+    fn machine_of(&mut self, agent: &str) -> Option<&'static str> {
+        let name_of = |id: i32| {
+            let space = fs::metadata(format!("/proc/{id}/ns/pid")).ok()?.ino();
+            let status = fs::read_to_string(format!("/proc/{id}/status")).ok()?;
+            let numbers = status.lines().find_map(|line| line.strip_prefix("NSpid:"))?;
+            Some(format!("{space}.{}", numbers.split_whitespace().last()?))
+        };
         let lab = self.trial.cluster_mut().lab_mut();
-        let runs =
-            |name: &&&str| lab.machine(name).process_ids().is_ok_and(|ids| ids.contains(&process));
-        self.shape.nodes().iter().find(runs).copied()
+        self.shape.nodes().iter().copied().find(|name| {
+            let ids = lab.machine(name).process_ids().unwrap_or_default();
+            ids.into_iter().filter_map(name_of).any(|process| process == agent)
+        })
     }
 
     /// Says if the holder of the group that is fenced for took it without a fence that it needed.
@@ -139,13 +148,14 @@ fn asked(shape: Shape, text: &str) -> Option<(&'static str, u64)> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::shape::Voters;
     use super::*;
 
     #[test]
     fn what_an_agent_asks_for_is_read_with_its_time() {
-        assert_eq!(asked(Shape::Pair, "beta 61.25\n"), Some(("beta", 61_250_000)));
+        assert_eq!(asked(Shape::of(Voters::Pair), "beta 61.25\n"), Some(("beta", 61_250_000)));
         for wrong in ["", "beta", "gamma 61.25", "beta 61", "beta x.25"] {
-            assert_eq!(asked(Shape::Pair, wrong), None, "{wrong}");
+            assert_eq!(asked(Shape::of(Voters::Pair), wrong), None, "{wrong}");
         }
     }
 }

@@ -1,25 +1,34 @@
-//! The cluster of the rounds: what is done to it, and what is therefore to be expected.
+//! The cluster of a plan: what is done to it, and what is therefore to be expected.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::fs::{self, OpenOptions};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::OpenOptions;
 use std::io::Write;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use lifesign::lab::fabric::ALL_PPM;
+use lifesign::lab::watchdog;
 use nix::sys::signal::Signal;
 
+use super::database::Servers;
 use super::fences::Fence;
 use super::gauge::Gauge;
-use super::ledger::Ledger;
-use super::scenery::{self, APP, GROUPS, Shape};
+use super::ledger::{Ledger, Remark};
+use super::scenery::{self, GROUPS};
+use super::shape::Shape;
 use super::sides::Sides;
+use super::storm::Storm;
 use super::view::{State, View};
+use crate::postgres::client::Connection;
 use crate::trial::{Trial, pause};
 
 /// A cluster in a laboratory, and what has been done to it.
 #[derive(Debug)]
 pub struct Stage {
-    pub(super) trial: Trial,
+    pub(super) trial: Servers,
+    pub(super) storm: Storm,
+    /// The connections of readers that keep PostgreSQL busy.
+    pub(super) readers: Vec<Connection>,
     pub(super) shape: Shape,
     pub(super) sides: Sides,
     pub(super) ledger: Ledger,
@@ -57,22 +66,23 @@ const SLOW_US: u64 = 15_000_000;
 const VIEWS: usize = 64;
 
 impl Stage {
-    /// Builds the cluster in the caller's namespaces and starts everything.
-    ///
-    /// `program` is the lifesign program.
-    ///
-    /// # Errors
-    /// What is not as it should be after the start.
-    pub fn build(program: &str, shape: Shape) -> Result<Self, String> {
-        let mut trial = Trial::build(program, shape.setup());
+    /// Builds the cluster in the caller's namespaces. `program` is the lifesign program.
+    #[must_use]
+    pub fn build(program: &str, shape: Shape) -> Self {
+        let mut trial = Servers::build(program, shape);
         scenery::write_services(&mut trial);
+        for name in shape.nodes().iter().filter(|_| shape.has_watchdog) {
+            trial.add_watchdog(name, watchdog::Kind::obedient());
+        }
         let sides = Sides::build(&mut trial, shape.nodes());
         let views = VecDeque::from([(trial.lab().now_us(), View::new(shape))]);
-        let mut stage = Self {
+        Self {
             trial,
+            storm: Storm::default(),
+            readers: Vec::new(),
             shape,
             sides,
-            ledger: Ledger::new(scenery::listed()),
+            ledger: Ledger::new(scenery::listed(shape)),
             gauge: Gauge::start(),
             views,
             deeds: Vec::new(),
@@ -82,22 +92,33 @@ impl Stage {
             loss_ppm: 0,
             hosts: BTreeMap::new(),
             read: BTreeMap::new(),
-        };
-        for name in stage.members() {
-            stage.start(name);
         }
-        stage.settle("all are started")?;
-        Ok(stage)
+    }
+
+    /// Starts everything.
+    ///
+    /// # Errors
+    /// What is not as it should be after the start.
+    pub fn begin(&mut self) -> Result<(), String> {
+        self.deliver(self.shape.nodes(), &BTreeSet::new(), false);
+        self.members().into_iter().for_each(|name| self.start(name));
+        self.settle("all are started")?;
+        self.begin_writing();
+        Ok(())
+    }
+
+    pub(super) fn file_of(&self, name: &str) -> PathBuf {
+        self.trial.cluster().directory().join(format!("{name}.toml"))
     }
 
     /// Returns the cluster, for deeds of which the audit is not told.
-    pub const fn trial_mut(&mut self) -> &mut Trial {
+    pub fn trial_mut(&mut self) -> &mut Trial {
         &mut self.trial
     }
 
     /// Returns the servers and the quorum server.
     pub(super) fn members(&self) -> Vec<&'static str> {
-        self.view().members()
+        self.shape.members()
     }
 
     /// Returns how everything is.
@@ -134,15 +155,23 @@ impl Stage {
     /// Starts the daemon of `name`, on a machine that is plugged in and booted.
     pub(super) fn start(&mut self, name: &'static str) {
         self.note_deed(format!("start {name}"));
-        self.trial.repair(name);
+        let file = self.file_of(name);
+        self.trial.lab().set_cables(name, true);
+        self.trial.start_with(name, &file);
         self.note_up(name);
     }
 
     /// Starts the daemon of `name` as an init system would: again, until it stays.
-    pub(super) fn start_again(&mut self, name: &'static str) {
-        self.note_deed(format!("start {name}, unless it runs"));
-        self.trial.start_again(name);
+    pub(super) fn start_again(&mut self, name: &'static str) -> Outcome {
+        let begun_us = self.trial.lab().now_us();
+        while self.trial.status(name).is_null() {
+            if !self.trial.cluster().is_running(name) {
+                self.start(name);
+            }
+            self.give_up_after(begun_us, &format!("{name} starts"))?;
+        }
         self.note_up(name);
+        Ok(())
     }
 
     fn note_up(&mut self, name: &'static str) {
@@ -180,16 +209,11 @@ impl Stage {
     pub(super) fn crash(&mut self, name: &'static str) {
         self.note_deed(format!("{name} loses its power"));
         self.trial.crash(name);
+        // Its kernel ends too. In a fenced pair, the lease is renewed up to the fence.
+        self.trial.run_on(name, "ip -4 address flush to 10.77.0.96/27");
         self.change(|view| view.set_state(name, State::Dead));
-        self.note_gone(name, "*");
-        // Where a machine keeps these, they do not survive its boot.
-        let place = self.trial.cluster().directory().to_owned();
-        for entry in fs::read_dir(place).into_iter().flatten().flatten() {
-            let file = entry.file_name().to_string_lossy().into_owned();
-            if file.starts_with(&format!("{name}.")) && file.ends_with(".pid") {
-                drop(fs::remove_file(entry.path()));
-            }
-        }
+        self.remark(name, Remark::Gone);
+        self.forget_processes(name);
     }
 
     /// Lets the daemon of `name` stand still, and nothing else on its machine.
@@ -197,8 +221,7 @@ impl Stage {
         self.note_deed(format!("the daemon of {name} stands still"));
         self.trial.signal(name, Signal::SIGSTOP);
         self.change(|view| view.set_state(name, State::Frozen));
-        // What a frozen daemon has started runs on, which nothing but a fence could end.
-        self.note_gone(name, APP);
+        self.remark(name, Remark::Hampered);
     }
 
     /// Lets a daemon that stood still go on, unless it was fenced.
@@ -340,6 +363,10 @@ impl Stage {
     pub(super) fn wait(&mut self, milliseconds: u64) -> Outcome {
         let end_us = self.trial.lab().now_us() + milliseconds * 1_000;
         loop {
+            if self.storm.is_on {
+                self.tend_machines();
+                self.follow_advice();
+            }
             self.serve_fences()?;
             let left_us = end_us.saturating_sub(self.trial.lab().now_us());
             if left_us == 0 {
@@ -349,13 +376,14 @@ impl Stage {
         }
     }
 
-    pub(super) fn ledger_path(&self) -> std::path::PathBuf {
+    pub(super) fn ledger_path(&self) -> PathBuf {
         self.trial.cluster().directory().join("ledger")
     }
 
-    /// Writes down that nothing of a group runs on `name` any more, as its own services cannot.
-    fn note_gone(&self, name: &str, group: &str) {
+    /// Writes down what the services of `name` cannot tell.
+    pub(super) fn remark(&self, name: &str, remark: Remark) {
+        let line = format!("{name} * * {} 0\n", remark.word());
         let file = OpenOptions::new().create(true).append(true).open(self.ledger_path());
-        file.and_then(|mut file| writeln!(file, "{name} {group} * gone 0")).expect("a ledger");
+        file.and_then(|mut file| file.write_all(line.as_bytes())).expect("a ledger");
     }
 }

@@ -23,7 +23,8 @@ struct Census {
     others: Vec<String>,
 }
 
-/// The processes of a daemon of a node: itself, its executor and its supervisor.
+/// The processes of a daemon of a node: itself, its executor and its supervisor. A watchdog
+/// adds the feeder.
 const PROCESSES_OF_A_NODE: usize = 3;
 
 /// Who is to hold a group.
@@ -59,6 +60,10 @@ impl Stage {
                 Err(complaint) => complaints.push(complaint),
             }
         }
+        let has_panicked =
+            |name: &&str| self.trial.cluster().journal(name).contains(" panicked at ");
+        let panicked = self.members().into_iter().filter(has_panicked);
+        complaints.extend(panicked.map(|name| format!("{name}: its journal has a panic")));
         if complaints.is_empty() {
             self.audit_processes(&holders, &mut complaints);
             self.audit_statuses(&holders, &mut complaints);
@@ -114,7 +119,8 @@ impl Stage {
                     services_of(group).iter().map(move |it| format!("{group}.{it}"))
                 })
                 .collect();
-            let daemons = if state == State::Up { PROCESSES_OF_A_NODE } else { 0 };
+            let processes = PROCESSES_OF_A_NODE + usize::from(self.shape.has_watchdog);
+            let daemons = if state == State::Up { processes } else { 0 };
             // A frozen daemon cannot stop anything, and a live one looks at its services at times.
             if state != State::Frozen
                 && (census.services != expected
@@ -148,7 +154,9 @@ impl Stage {
                 // One of another machine would be as bad as one too many.
                 let of_another = if node == name { "" } else { " of another node" };
                 census.services.insert(format!("{service}{of_another}"));
-            } else if first == &self.trial.cluster().program().display().to_string() {
+            } else if first == &self.trial.cluster().program().display().to_string()
+                && words.get(1).is_some_and(|word| word == "run")
+            {
                 census.daemons += 1;
             } else {
                 census.others.push(words.join(" "));
@@ -201,11 +209,17 @@ impl Stage {
                 complaints.push(format!("{name} says that {peer} is {state}"));
             }
         }
-        let alerts = status["alerts"].as_array().map_or(0, Vec::len);
-        if self.view().is_whole() && alerts > 0 {
+        let alerts = status["alerts"].as_array().into_iter().flatten();
+        let mut alerts = alerts.filter(|alert| !self.storm.has_been || alert["kind"] != "flapping");
+        if self.view().is_whole() && alerts.next().is_some() {
             complaints.push(format!("{name} has alerts: {}", status["alerts"]));
         }
-        if self.view().is_whole() && status["ip_side"]["works"] != true {
+        if self.storm.is_on && !is_good_but_for_alerts(status) {
+            complaints.push(format!("{name} says: {}", status["summary"]["why"]));
+        }
+        // Two members alone cannot tell whose side has failed.
+        let can_tell = self.members().len() > 2;
+        if self.view().is_whole() && can_tell && status["ip_side"]["works"] != true {
             complaints.push(format!("{name} says of its IP side: {}", status["ip_side"]));
         }
         // Of two halves that a witness hears, it chooses one.
@@ -248,10 +262,10 @@ impl Stage {
     /// # Errors
     /// Two servers have answered as one address, or services have run out of order.
     pub fn demand_safety(&mut self) -> Result<(), String> {
-        for (index, group) in GROUPS.iter().enumerate() {
-            let both_us = self.trial.lab().two_holders_us(index, 0, u64::MAX);
+        for group in 0..self.trial.groups() {
+            let both_us = self.trial.lab().two_holders_us(group, 0, u64::MAX);
             if both_us > 0 {
-                return Err(format!("{TWO_HOLDERS} for {group} for {both_us} us"));
+                return Err(format!("{TWO_HOLDERS} for {} for {both_us} us", address_of(group)));
             }
         }
         self.demand_one_from_all_sides()?;
@@ -259,4 +273,14 @@ impl Stage {
         let broken = self.ledger.read(&text);
         if broken.is_empty() { Ok(()) } else { Err(broken.join("\n")) }
     }
+}
+
+/// Returns whether a status says GOOD, or has no other reason against that than alerts.
+fn is_good_but_for_alerts(status: &Value) -> bool {
+    let all = status["evidence"]["conditions"].as_array().into_iter().flatten();
+    let allows_good =
+        |condition: &&Value| condition["state"] == "holds" || condition["state"] == "unverified";
+    let against: Vec<&Value> = all.filter(|condition| !allows_good(condition)).collect();
+    status["summary"]["verdict"] == "GOOD"
+        || !against.is_empty() && against.iter().all(|condition| condition["kind"] == "alert")
 }
