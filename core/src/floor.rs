@@ -7,7 +7,8 @@
 //! - **F2** A voter keeps the largest floor that it hears, and tells only what it has saved. That
 //!   counts only in a frame with its promise, and while the authority lasts.
 //! - **F3** A claimant whose stamp is below a floor of its quorum withdraws, before it fences.
-//! - **F4** A replica is promoted waiting for all others, and follows only a holder.
+//! - **F4** A replica is promoted waiting for all others, and follows only a holder, and none
+//!   from before its own stamp or floor.
 //! - **F5** To go on without a replica, the holder saves a new stamp, has a quorum save it as the
 //!   floor, and only then stops waiting.
 //! - **F6** To take one in, it waits for it, sees it catch up, and only then sends it the stamp.

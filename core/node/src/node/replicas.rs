@@ -196,6 +196,14 @@ impl<E: Driven> Node<E> {
         stamp.is_some_and(|it| self.engine.is_recovered_since(it.epoch))
     }
 
+    /// Returns whether the floor of a group or its stamp here is from a promotion after `mark`'s.
+    fn knows_later_promotion(&self, id: GroupId, mark: Mark) -> bool {
+        let stamp = self.group(id).and_then(Group::stamp).filter(|_| !self.has_void_stamp(id));
+        let floor = self.engine.floor(id).map(|floor| floor.highest());
+        let known = floor.max(stamp.map(|stamp| stamp.mark));
+        known.is_some_and(|known| (known.era, known.token) > (mark.era, mark.token))
+    }
+
     /// Returns by what right the replica of a group may be promoted.
     pub(super) fn right(&self, id: GroupId) -> Result<Right, Bar> {
         let (replica, config) = self.replica(id).ok_or(Bar::Unmeasured)?;
@@ -370,6 +378,8 @@ impl<E: Driven> Node<E> {
             holder,
             wanted: held.map(|it| it.0).or_else(|| wants.next().map(|want| want.token)),
             is_overruled: self.is_overruled(id),
+            is_holder_deposed: holder
+                .is_some_and(|holder| self.knows_later_promotion(id, holder.mark)),
             is_saved: !self.saving.has_stamps(),
             now: self.now,
         })

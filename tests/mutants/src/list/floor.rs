@@ -278,4 +278,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "!is_alive && (it.suspect <= around.hears_until || true)",
         }],
     ),
+    caught(
+        "deposed-primary-followed",
+        "F4: No replica follows a holder from before its own stamp or floor.",
+        &[Change {
+            file: "core/node/src/replica.rs",
+            find: "|| situation.is_holder_deposed ||",
+            replace: "|| (situation.is_holder_deposed && false) ||",
+        }],
+    ),
 ];
