@@ -242,7 +242,9 @@ impl Area {
 
     fn missing_ticket(&self, own: &State, server: &Server<'_>) -> Option<(GroupId, Duration)> {
         let groups = server.groups().zip(&self.tickets).filter(|_| self.has_vote(server));
-        let mut missing = groups.filter(|(_, ticket)| ticket.is_none()).map(|(group, _)| group);
+        let missing = groups.filter(|(_, ticket)| ticket.is_none()).map(|(group, _)| group);
+        // The ticket of a removed group ends within a heartbeat, and would come first again.
+        let mut missing = missing.filter(|(id, _)| !server.engine.is_absent(*id));
         let next = missing.find(|(id, _)| self.watch.may_write(*id, (own, self.place), server));
         next.map(|(id, group)| (id, group.authority))
     }

@@ -320,4 +320,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: ".filter(|_| has_vote || true)",
         }],
     ),
+    caught(
+        "removed-groups-get-tickets",
+        "The number of a removed group gets no ticket.",
+        &[Change {
+            file: AREA,
+            find: "!server.engine.is_absent(*id)",
+            replace: "!server.engine.is_absent(*id) || true",
+        }],
+    ),
 ];
