@@ -190,7 +190,14 @@ impl<E: Driven> Node<E> {
         let is_known = self.engine.settings_in_force().1;
         self.reload.lacks_text |= !is_known;
         let is_it = |file: &mut File| is_known && file.digest.to_le_bytes() == version.digest;
-        let Some(file) = self.reload.offered.take_if(is_it) else { return };
+        let Some(file) = self.reload.offered.take_if(is_it) else {
+            // A text from another server may be of no use now. The own file takes its place.
+            let is_fetched = |file: File| file.digest != self.reload.own.digest;
+            if is_known && self.reload.offered.is_some_and(is_fetched) {
+                self.out.push(Effect::TakeUp { is_new: false });
+            }
+            return;
+        };
         if file.needs_stop {
             // Nothing is up anywhere, or this server has lost it.
             self.reload.restart = Some(Restart::Devices);

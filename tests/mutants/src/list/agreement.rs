@@ -345,4 +345,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "NodeSet::EMPTY",
         }],
     ),
+    caught(
+        "passed-configuration-kept",
+        "A node forgets the members of a configuration that the others have already replaced.",
+        &[Change {
+            file: "core/node/src/node/agreement.rs",
+            find: "self.reload.offered.is_some_and(is_fetched)",
+            replace: "self.reload.offered.is_some_and(is_fetched) && false",
+        }],
+    ),
 ];
