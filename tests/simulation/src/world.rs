@@ -112,8 +112,8 @@ pub const LINKS: usize = 4;
 
 /// The engine of a simulated server.
 pub type Server = Engine;
-/// A simulated witness.
-pub type Arbiter = Witness<MEMBERS, ECHOES, NUMBERS, LINKS>;
+/// A simulated witness. It has room for a new start of a server beside the promise to the last one.
+pub type Arbiter = Witness<{ MEMBERS + 1 }, { ECHOES + 1 }, NUMBERS, LINKS>;
 /// The settings of a simulated server.
 pub type ServerConfig = lifesign_core::config::Config;
 

@@ -193,6 +193,8 @@ pub(super) struct Host {
     pub(super) brain: Option<Brain>,
     /// How often the machine has died.
     pub(super) life: u32,
+    /// The ids of all starts of its process.
+    pub(super) boots: Vec<u64>,
     pub(super) paused_until: Micros,
     pub(super) standstill: Option<Standstill>,
     pub(super) inbox: Vec<Arrival>,
@@ -264,6 +266,7 @@ impl Host {
             watchdog: Clock::new(0, random.pick(&errors)),
             brain: None,
             life: 0,
+            boots: Vec::new(),
             paused_until: 0,
             standstill: None,
             inbox: Vec::new(),

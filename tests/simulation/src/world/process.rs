@@ -209,7 +209,7 @@ impl World {
                 continue;
             }
             host.given[at] = promise;
-            let promise = promise.map(|promise| seen(promise, clock));
+            let promise = promise.map(|promise| self.seen(promise, clock));
             self.see(Seen::Promised { voter: number, group, promise });
         }
     }
@@ -221,20 +221,23 @@ impl World {
         for (group, given) in (0..).zip(host.given.clone()) {
             let live = given.filter(|given| !now.has_reached(given.until));
             if let Some(promise) = live.filter(|_| Hosts::is_own(number)) {
-                let promise = Some(seen(promise, clock));
+                let promise = Some(self.seen(promise, clock));
                 self.see(Seen::Promised { voter: number, group, promise });
             }
         }
     }
-}
 
-/// Returns a promise as it is seen by who knows the true time.
-fn seen(promise: Word, clock: Clock) -> Promise {
-    Promise {
-        to: promise.to.node.number(),
-        boot: promise.to.boot.bits(),
-        token: promise.to.token.0,
-        until: clock.when(promise.until),
+    /// Returns a promise as it is seen by who knows the true time. A witness may know a new start
+    /// of a server by another number.
+    fn seen(&self, promise: Word, clock: Clock) -> Promise {
+        let boot = promise.to.boot.bits();
+        let server = self.servers().find(|host| host.boots.contains(&boot));
+        Promise {
+            to: server.map_or_else(|| promise.to.node.number(), |host| host.name),
+            boot,
+            token: promise.to.token.0,
+            until: clock.when(promise.until),
+        }
     }
 }
 

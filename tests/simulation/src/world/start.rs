@@ -339,6 +339,7 @@ impl World {
         let host = self.hosts.at(place);
         host.received.iter_mut().for_each(Vec::clear);
         (host.wake, host.brain) = (self.now, Some(brain));
+        host.boots.push(boot);
         let promise = self.setup.promise_for(host.settings.promise_ms) * 1000;
         self.note(format!("{number} starts"));
         if Hosts::is_own(number) {
@@ -447,6 +448,8 @@ impl World {
             (host.dies, host.stall, host.stalled) = (None, None, [0; 3]);
             (host.quirks.cannot_register, host.quirks.storage_delay) = (false, 0);
             host.database.heal();
+            // A promotion waits for saves, within its timeout.
+            host.disk.takes = host.disk.takes.min(self.setup.command_limit() / 4);
             host.wake_machine(self.now);
             host.sites
                 .iter_mut()
