@@ -273,7 +273,8 @@ impl Oracle {
     pub(super) fn judge_due(&mut self, at: Micros) {
         let Some((healed, due)) = self.service.due(&self.terms, at) else { return };
         for group in 0..self.terms.groups {
-            if self.terms.has_room && self.book.served_until(group) <= due {
+            let may_wait = group == 0 && self.terms.is_database_kept_apart;
+            if self.terms.has_room && !may_wait && self.book.served_until(group) <= due {
                 let what = format!(
                     "nobody has group {group} up {} us after everything was repaired",
                     due - healed

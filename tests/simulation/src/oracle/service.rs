@@ -149,7 +149,7 @@ impl Service {
             Cause::Nothing if may_move => terms.switchover(),
             Cause::Nothing => 0,
         };
-        if cause != Cause::Nothing && (terms.waits_for_stops(group) || terms.has_slow_failover) {
+        if bound > 0 && (terms.waits_for_stops(group) || terms.has_slow_failover) {
             return None;
         }
         (span > bound).then_some(TooLong { since, span, bound, cause })

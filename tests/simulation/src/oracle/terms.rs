@@ -35,6 +35,9 @@ pub(super) struct Terms {
     pub(super) has_storage_fences: bool,
     /// Whether a quorum disk or the data of a database add to each outage.
     pub(super) has_slow_failover: bool,
+    /// Whether the first group has data, and makes way for another. Only the world knows then
+    /// whether a current replica has room.
+    pub(super) is_database_kept_apart: bool,
     /// R: the heartbeat.
     pub(super) heartbeat: Micros,
     /// The silence after which a peer is lost.
@@ -88,6 +91,8 @@ impl Terms {
             has_other_members: false,
             has_storage_fences: setup.storage_fence.is_some(),
             has_slow_failover: setup.has_quorum_disk || setup.data.is_some(),
+            is_database_kept_apart: setup.data.is_some()
+                && setup.apart.iter().any(|(group, _)| *group == 0),
             heartbeat: setup.heartbeat_ms * 1000,
             dead: setup.dead_ms * 1000,
             promise: setup.promise_for(setup.promise_ms) * 1000,

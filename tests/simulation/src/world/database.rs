@@ -132,6 +132,8 @@ pub struct Ledger {
     pub(super) has_fixed_sites: bool,
     /// The server that has last taken a write.
     primary: Option<u8>,
+    /// The server that was promoted last.
+    promoted: Option<u8>,
 }
 
 impl Ledger {
@@ -153,6 +155,13 @@ impl Host {
 
     pub(super) const fn is_primary(&self) -> bool {
         self.programs[ProgramId::DATABASE.index()].runs
+    }
+
+    /// Returns whether its disk has a stamp such as missed changes leave behind.
+    fn has_stamp_without_right(&self) -> bool {
+        let mut saved =
+            self.disk.stamps.iter().filter_map(|(_, stamp)| toml::Value::try_from(stamp).ok());
+        saved.any(|stamp| stamp["source"].as_str() == Some("Founding"))
     }
 
     fn database_group(&self) -> Option<&GroupFile> {
@@ -181,7 +190,20 @@ impl World {
         let is_promoted = host.has_replica() && !host.database.refuses;
         host.database.source = None;
         self.ledger.promotions += u64::from(is_promoted);
+        self.ledger.promoted = is_promoted.then_some(host.number).or(self.ledger.promoted);
         is_promoted
+    }
+
+    /// Returns whether the last primary was removed, was made remote, or has missed two changes. By
+    /// `replicas.md`, the group waits for the operator then, unless another replica was current.
+    pub(super) fn lacks_last_primary(&self) -> bool {
+        let group = self.latest_file().file.group_with(ProgramId::DATABASE);
+        let primary = self.ledger.promoted.and_then(|server| self.hosts.get(server));
+        group.zip(primary).is_some_and(|(group, host)| {
+            !group.prefer.contains(&host.number)
+                || group.remote.contains(&host.number)
+                || (self.is_edited && host.has_stamp_without_right())
+        })
     }
 
     /// Ends a command that concerns the data. Those about its processes are like any replica's.

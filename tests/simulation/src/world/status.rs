@@ -1,8 +1,10 @@
 //! Whether what servers say of the cluster is true. Each trial runs on a clone of the world.
 
+use lifesign_core::engine::Obstacle;
 use lifesign_core::group::Guard;
 use lifesign_node::alert::Alert;
 use lifesign_node::outlook::{self, Outlook};
+use lifesign_node::succession::Bar;
 use lifesign_node::verdict::Verdict;
 
 use super::file::{Check, GroupFile, Text, member_name};
@@ -70,7 +72,8 @@ impl World {
             settled.daemons().filter(|it| it.verdict() == Verdict::Good).collect();
         let groups = || 0..self.setup.groups;
         let unserved = groups().find(|group| !good.is_empty() && !settled.is_served(*group));
-        let mut wrong = unserved.map(|group| (group, "is not served under GOOD".to_owned()));
+        let mut wrong = unserved
+            .map(|group| format!("group {group} is not served under GOOD:{}", settled.told()));
         // Frames of version 1 have no room for evidence.
         let has_way = self.setup.links > 0 || self.setup.has_names || self.setup.has_agreement;
         let is_proved = !good.is_empty() && self.setup.without_rehearsal.is_empty() && has_way;
@@ -85,13 +88,9 @@ impl World {
             let is_survived =
                 |group: &u8| settled.is_called_survivable(holder, *group, is_promised);
             let survived: Vec<u8> = groups().filter(is_survived).collect();
-            let lost = settled.lost_with(holder, &survived);
-            wrong = wrong.or_else(|| {
-                lost.map(|it| (it, format!("is lost with {holder}, against the status")))
-            });
+            wrong = wrong.or_else(|| settled.lost_with(holder, &survived));
         }
-        if let Some((group, what)) = wrong {
-            let what = format!("group {group} {what}:{}", settled.told());
+        if let Some(what) = wrong {
             self.blame(Rule::GoodIsServed, what);
         }
     }
@@ -120,7 +119,13 @@ impl World {
             world.apply(&Fault::Order { host, group: None, order: Order::Ready });
         }
         let asks_operator = |node: &Daemon| {
-            node.alerts().iter().any(|(alert, _)| matches!(alert, Alert::Unfenceable(..)))
+            node.alerts().iter().any(|(alert, _)| match alert {
+                Alert::Unfenceable(..) => true,
+                Alert::Barred(id) => {
+                    matches!(node.bar(*id), Some(Bar::Renamed)) || self.lacks_last_primary()
+                }
+                _ => false,
+            })
         };
         let is_good = |world: &Self| {
             // Groups that cannot all run are the configuration's wish.
@@ -130,7 +135,9 @@ impl World {
                     verdict == Verdict::Good && (0..self.setup.groups).all(|it| world.is_served(it))
                 }
             };
-            world.daemons().all(is_content) || world.daemons().any(asks_operator)
+            world.daemons().all(is_content)
+                || world.daemons().any(asks_operator)
+                || world.is_current_replica_kept_apart()
         };
         if !world.run_until(self.convergence() + NEWS, is_good) {
             let said: Vec<_> = world
@@ -139,6 +146,9 @@ impl World {
                     (
                         node.verdict(),
                         node.alerts(),
+                        Vec::from_iter(
+                            node.groups().map(|(id, _)| (node.engine().obstacle(id), node.bar(id))),
+                        ),
                         node.engine().change_obstacle(),
                         node.conditions(),
                     )
@@ -149,6 +159,23 @@ impl World {
                 format!("after all faults, servers say {said:?}:{}", world.told()),
             );
         }
+    }
+
+    /// Returns whether the database is down because the node that could promote it holds a group
+    /// from which it is kept apart. That is an exception of `safety.md`.
+    fn is_current_replica_kept_apart(&self) -> bool {
+        let is_kept_apart = |host: &Host| {
+            let Some(process) = host.process().filter(|_| host.has_replica()) else { return false };
+            let mut groups = process.settings.groups();
+            groups.any(|(id, group)| {
+                group.promotable().is_some()
+                    && process.node.bar(id).is_none()
+                    && matches!(process.node.engine().obstacle(id), Some(Obstacle::Apart(_)))
+            })
+        };
+        self.setup.data.is_some()
+            && !self.servers().any(Host::is_primary)
+            && self.servers().any(is_kept_apart)
     }
 
     /// Returns whether the configuration lets every group survive the crash of any server.
@@ -164,14 +191,19 @@ impl World {
                 || file.groups.iter().all(|it| it.guard != Guard::Fence))
     }
 
-    /// Returns one of `groups` that is not served in time after a clone has lost `host`.
-    fn lost_with(&self, host: u8, groups: &[u8]) -> Option<u8> {
+    /// Says which of `groups` is not served in time after a clone has lost `host`.
+    fn lost_with(&self, host: u8, groups: &[u8]) -> Option<String> {
         groups.first()?;
         let mut world = self.clone();
         world.crash(host);
         let lost = |world: &Self| groups.iter().copied().find(|it| !world.is_served(*it));
         world.run_until(self.convergence() + NEWS, |world| lost(world).is_none());
-        lost(&world)
+        let group = lost(&world)?;
+        let alerts: Vec<_> = world.daemons().map(Daemon::alerts).collect();
+        Some(format!(
+            "group {group} is lost with {host}, against the status, with {alerts:?}:{}",
+            world.told()
+        ))
     }
 
     /// Runs until something is so, for `bound` at most, and returns whether it is.
