@@ -207,6 +207,12 @@ impl Scene {
         }
     }
 
+    /// Returns whether the process on `host` has started and not ended.
+    #[must_use]
+    pub fn runs(&self, host: u8) -> bool {
+        self.actors.iter().any(|actor| actor.host == host && actor.runs)
+    }
+
     /// Returns the server that has `group`, if one has.
     #[must_use]
     pub fn holder(&self, group: u8) -> Option<u8> {

@@ -13,7 +13,8 @@ pub fn shrink(plan: &Plan, tries: usize, shows: impl FnMut(&Plan) -> bool) -> Pl
     let mut shrinking = Shrinking { plan: plan.clone(), tries, shows };
     loop {
         let before = shrinking.plan.clone();
-        shrinking.drop_steps();
+        shrinking.drop_steps(Gap::Closed);
+        shrinking.drop_steps(Gap::Kept);
         shrinking.simplify_setup();
         shrinking.shorten_spans();
         shrinking.close_gaps();
@@ -21,6 +22,14 @@ pub fn shrink(plan: &Plan, tries: usize, shows: impl FnMut(&Plan) -> bool) -> Pl
             return shrinking.plan;
         }
     }
+}
+
+/// What becomes of the time of the steps that are left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Gap {
+    /// That makes each further try quicker.
+    Closed,
+    Kept,
 }
 
 struct Shrinking<F> {
@@ -44,13 +53,19 @@ impl<F: FnMut(&Plan) -> bool> Shrinking<F> {
     }
 
     /// Leaves out half of the steps, then quarters, down to one after the other.
-    fn drop_steps(&mut self) {
+    fn drop_steps(&mut self, gap: Gap) {
         let mut count = self.plan.steps.len();
         while count > 0 {
             let mut at = 0;
             while at < self.plan.steps.len() {
                 let mut plan = self.plan.clone();
+                let begins = plan.steps[at].0;
                 plan.steps.drain(at..(at + count).min(plan.steps.len()));
+                if gap == Gap::Closed {
+                    let span = plan.steps.get(at).map_or(plan.heals_at, |step| step.0) - begins;
+                    plan.steps.iter_mut().skip(at).for_each(|step| step.0 -= span);
+                    plan.heals_at -= span;
+                }
                 if !self.take(plan) {
                     at += count;
                 }

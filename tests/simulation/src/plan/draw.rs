@@ -1,9 +1,12 @@
 //! How a seed becomes faults: which kinds are switched on, when the next one comes, and which.
 
+mod storm;
+
 use std::collections::BTreeMap;
 
 use lifesign_core::group::Guard;
 
+use self::storm::{Storms, Victim};
 use super::Profile;
 use crate::coverage::KINDS;
 use crate::fault::{
@@ -60,8 +63,9 @@ const LINES: [&str; 9] = [
 pub(super) enum Moment {
     /// After this long.
     After(Micros),
-    /// Some time after a group's holder and taker do this, or after the longest wait.
-    When { group: u8, holder: Holder, taker: Taker, longest: Micros, then: Micros },
+    /// Some time after a group's holder does this, and its taker that if it is said,
+    /// or after the longest wait.
+    When { group: u8, holder: Holder, taker: Option<Taker>, longest: Micros, then: Micros },
 }
 
 /// Chooses faults.
@@ -77,6 +81,9 @@ pub(crate) struct Draw {
     /// What is played first, from the end, in a run that plays each of its kinds.
     deck: Vec<Card>,
     has_deck: bool,
+    /// They take the place of the kinds and the deck.
+    storms: Option<Storms>,
+    victim: Option<Victim>,
 }
 
 /// A fault that is still to be made.
@@ -97,10 +104,18 @@ fn is_judged(edit: Edit, setup: &Setup) -> bool {
     }
 }
 
+/// Returns whether a seed is played as [storms](storm).
+fn is_stormy(seed: u64) -> bool {
+    Random::new(seed ^ 0x73_746f_726d).chance(40)
+}
+
 impl Draw {
     fn begin(seed: u64, profile: Option<Profile>) -> (Setup, Random) {
         // The world has the seed itself; what is drawn here must not depend on it.
         let mut random = Random::new(seed ^ 0x706c_616e);
+        if is_stormy(seed) {
+            return (storm::setup(profile, &mut random), random);
+        }
         let drawn = Profile::draw(&mut random);
         (profile.unwrap_or(drawn).setup(&mut random), random)
     }
@@ -139,8 +154,13 @@ impl Draw {
             steps,
             deck: Vec::new(),
             has_deck: false,
+            storms: None,
+            victim: None,
         };
-        if draw.random.chance(8) {
+        if is_stormy(seed) {
+            draw.storms = Some(Storms::new(&draw.setup, &mut draw.random));
+            (draw.is_beyond, draw.steps) = (false, draw.random.pick(&[40, 150, 300]));
+        } else if draw.random.chance(8) {
             draw.shuffle(possible);
         }
         draw
@@ -176,12 +196,14 @@ impl Draw {
     /// Returns what breaks before the first draw: an attacker has to have listened.
     pub(super) fn first(&self) -> Vec<Fault> {
         let listens = ["replay", "swap-classes"].iter().any(|kind| self.kinds.contains(kind));
-        if listens { vec![Fault::Record { on: true }] } else { Vec::new() }
+        let mut faults = Vec::from_iter(listens.then_some(Fault::Record { on: true }));
+        faults.extend(self.storms.iter().flat_map(|storms| storms.first(&self.setup)));
+        faults
     }
 
-    /// Returns how long nobody looks while a moment is waited for.
-    pub(super) const fn glance(&self) -> Micros {
-        self.heartbeat() / 50
+    /// Returns how long nobody looks while a moment is waited for, for `longest` at most.
+    pub(super) fn glance(&self, longest: Micros) -> Micros {
+        if longest > 60 * self.heartbeat() { self.heartbeat() } else { self.heartbeat() / 50 }
     }
 
     /// Returns how long the last faults last.
@@ -219,29 +241,44 @@ impl Draw {
 
     /// Says when the next fault comes.
     pub(super) fn moment(&mut self) -> Moment {
+        if let Some(storms) = self.storms.take() {
+            let moment = self.moment_in(&storms);
+            self.storms = Some(storms);
+            return moment;
+        }
         let heartbeat = self.heartbeat();
         match self.random.below(10) {
             0 => Moment::After(self.random.below(3)),
             1..=3 => Moment::After(self.random.below(8 * heartbeat)),
             4 | 5 => Moment::After(self.span()),
             _ => Moment::When {
-                group: u8::try_from(self.random.below(self.setup.groups.into())).unwrap_or(0),
+                group: self.group(),
                 holder: self.random.pick(&Holder::ALL),
-                taker: self.random.pick(&[
+                taker: Some(self.random.pick(&[
                     Taker::Off,
                     Taker::Idle,
                     Taker::Claiming,
                     Taker::Claiming,
-                ]),
+                ])),
                 longest: self.random.pick(&[4, 10, 60]) * heartbeat,
                 then: self.random.pick(&[0, 0, 1, heartbeat / 10, heartbeat]),
             },
         }
     }
 
+    fn group(&mut self) -> u8 {
+        match self.victim {
+            Some(victim) if self.random.chance(60) => victim.group,
+            _ => self.percent(self.setup.groups.into()),
+        }
+    }
+
     /// Chooses a host: often the one that has a group, or the one that is nearest to taking it.
     fn host(&mut self, scene: &Scene) -> u8 {
-        let group = u8::try_from(self.random.below(self.setup.groups.into())).unwrap_or(0);
+        if let Some(victim) = self.victim.filter(|_| self.random.chance(50)) {
+            return victim.server;
+        }
+        let group = self.group();
         let server = u8::try_from(self.random.below(self.setup.nodes.into())).unwrap_or(0);
         let witness =
             16 + u8::try_from(self.random.below(self.setup.witnesses.into())).unwrap_or(0);
@@ -258,9 +295,9 @@ impl Draw {
         if host < 16 { host } else { scene.holder(0).unwrap_or(0) }
     }
 
-    /// Returns whether the end of a fault comes in its place. In a deck none does.
+    /// Returns whether the end of a fault comes in its place. In a deck or a storm none does.
     fn takes_back(&mut self, percent: u64) -> bool {
-        self.random.chance(percent) && !self.has_deck
+        self.random.chance(percent) && !self.has_deck && self.victim.is_none()
     }
 
     fn pick(&mut self) -> u32 {
@@ -271,17 +308,24 @@ impl Draw {
         u8::try_from(self.random.below(end)).unwrap_or(0)
     }
 
-    /// Chooses the next fault, if there is one.
-    pub(super) fn fault(&mut self, scene: &Scene) -> Option<Fault> {
+    /// Chooses the faults of the next moment.
+    pub(super) fn faults(&mut self, scene: &Scene) -> Vec<Fault> {
+        if let Some(mut storms) = self.storms.take() {
+            let faults = self.faults_in(&mut storms, scene);
+            self.storms = Some(storms);
+            return faults;
+        }
         let any = |draw: &mut Self| (!draw.kinds.is_empty()).then(|| draw.random.pick(&draw.kinds));
-        let card = match self.deck.pop().or_else(|| any(self).map(Card::Kind))? {
-            Card::Kind("edit") => self.any_edit(),
-            card => card,
-        };
-        Some(match card {
+        let card = self.deck.pop().or_else(|| any(self).map(Card::Kind));
+        card.map(|card| self.play(card, scene)).into_iter().collect()
+    }
+
+    fn play(&mut self, card: Card, scene: &Scene) -> Fault {
+        let card = if card == Card::Kind("edit") { self.any_edit() } else { card };
+        match card {
             Card::Kind(kind) => self.make(kind, scene),
             Card::Edit { group, edit } => self.deliver(group, edit, scene),
-        })
+        }
     }
 
     /// Makes a fault of this kind.
@@ -356,7 +400,7 @@ impl Draw {
                 Fault::Stall { host: self.server(scene), effects: self.percent(30).into(), span }
             }
             "flap" => {
-                let group = self.percent(self.setup.groups.into());
+                let group = self.group();
                 Fault::Flap { host: self.server(scene), group, span: span.max(self.heartbeat()) }
             }
             "freeze" => Fault::Freeze { host, span },
@@ -414,8 +458,7 @@ impl Draw {
 
     /// Chooses an edit that the first file allows. Half of them do more than to change one key.
     fn any_edit(&mut self) -> Card {
-        let (keys, group): (Vec<Edit>, u8) =
-            (Key::all().map(Edit::Key).collect(), self.percent(self.setup.groups.into()));
+        let (keys, group): (Vec<Edit>, u8) = (Key::all().map(Edit::Key).collect(), self.group());
         let members = [Edit::AddNode, Edit::RemoveNode, Edit::ReplaceNode, Edit::MoveWitness];
         let has_spare = self.setup.spare_servers + self.setup.spare_witnesses > 0;
         assert!(can_write(&self.setup), "no file can say {:?}", self.setup);
@@ -507,12 +550,12 @@ impl Draw {
             "lie-stopped" => Manner::LieStopped,
             _ => Manner::Slow(self.span()),
         };
-        let group = u8::try_from(self.random.below(self.setup.groups.into())).unwrap_or(0);
+        let group = self.group();
         Fault::Agent { host: self.server(scene), group, manner }
     }
 
     fn order(&mut self, kind: &str, scene: &Scene) -> Fault {
-        let group = u8::try_from(self.random.below(self.setup.groups.into())).unwrap_or(0);
+        let group = self.group();
         let order = match kind {
             "standby" => Order::Standby,
             "takeover" => Order::Takeover,

@@ -65,17 +65,18 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
     /// Chooses faults and lets them happen.
     pub(super) fn play_drawn(&mut self, draw: &mut Draw) {
         self.run_until(0);
-        for fault in draw.first() {
-            self.apply(fault);
-        }
+        self.apply_all(draw.first());
         for _ in 0..draw.steps() {
             match draw.moment() {
                 Moment::After(span) => self.run_until(self.now() + span),
                 Moment::When { group, holder, taker, longest, then } => {
                     let end = self.now() + longest;
-                    let awaited = |scene: &Scene| scene.states(group) == (holder, taker);
+                    let awaited = |scene: &Scene| {
+                        let (holding, taking) = scene.states(group);
+                        holding == holder && taker.is_none_or(|taker| taker == taking)
+                    };
                     while self.now() < end && !self.is_over() && !awaited(&self.scene) {
-                        self.run_until(end.min(self.now() + draw.glance()));
+                        self.run_until(end.min(self.now() + draw.glance(longest)));
                     }
                     self.run_until(self.now() + then);
                 }
@@ -84,9 +85,7 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
                 self.plan.heals_at = self.now();
                 return;
             }
-            if let Some(fault) = draw.fault(&self.scene) {
-                self.apply(fault);
-            }
+            self.apply_all(draw.faults(&self.scene));
         }
         self.plan.heals_at = self.now() + draw.rest();
         self.run_until(self.plan.heals_at);
@@ -190,6 +189,16 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
             Seen::Sent { .. } => self.frames += 1,
             Seen::Written(edit) => self.edits.push(edit),
             _ => {}
+        }
+    }
+
+    /// Lets faults happen at one moment. What each has made due comes first, as it does in `play`.
+    fn apply_all(&mut self, faults: Vec<Fault>) {
+        for fault in faults {
+            self.run_until(self.now());
+            if !self.is_over() {
+                self.apply(fault);
+            }
         }
     }
 
