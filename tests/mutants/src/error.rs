@@ -4,8 +4,10 @@ use std::path::Path;
 use std::{fmt, io};
 
 use lifesign_test_runner::error::Error as RunnerError;
+use lifesign_test_runner::job::Verdict;
 
 use crate::mutant::Change;
+use crate::seeds::Failure;
 
 #[derive(Debug)]
 pub(crate) enum Error {
@@ -14,6 +16,12 @@ pub(crate) enum Error {
     Text(&'static Change, usize),
     /// The compiler's errors.
     Build(String),
+    /// This mutant needs a build of its own, which would be too slow for seeds.
+    NoSwitch(&'static str),
+    /// The test of the seeds does not exist, or has ended in this way without naming one.
+    NoSeed(Option<Verdict>),
+    /// It fails without any mutant.
+    Seed(Failure),
 }
 
 impl Error {
@@ -36,6 +44,12 @@ impl fmt::Display for Error {
                 write!(f, "{}: found {count} times: {}", change.file, change.find)
             }
             Self::Build(errors) => write!(f, "does not build:\n{errors}"),
+            Self::NoSwitch(name) => write!(f, "{name} has no switch, so seeds cannot play it"),
+            Self::NoSeed(None) => f.write_str("the test of the seeds does not exist"),
+            Self::NoSeed(Some(verdict)) => write!(f, "the seeds prove nothing: {verdict:?}"),
+            Self::Seed(Failure { seed, verdict }) => {
+                write!(f, "seed {seed} fails without a mutant: {verdict}")
+            }
         }
     }
 }

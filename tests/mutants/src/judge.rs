@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
+use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{env, fmt, fs, process};
@@ -14,8 +15,12 @@ use crate::error::Error;
 use crate::list;
 use crate::mutant::Mutant;
 use crate::program::{ALL_TARGETS, PROGRAMS, Program};
+use crate::seeds::Failure;
 use crate::switch::{self, Switch, Switched};
 use crate::tree::{Files, Profile, Tree};
+
+const TEST_OF_SEEDS: &str = "simulation/all/simulation::\
+    whatever_breaks_the_promises_are_kept_and_healing_brings_every_group_back";
 
 /// What the tests have made of a mutant.
 #[derive(Debug)]
@@ -91,6 +96,31 @@ impl Judge {
         Ok(Outcome::Survived)
     }
 
+    /// Plays drawn `seeds` with all these `mutants` at once, up to the first that fails.
+    pub(crate) fn play_seeds(
+        &self,
+        mutants: &[&Mutant],
+        seeds: Range<u64>,
+    ) -> Result<Option<Failure>, Error> {
+        let switch_of = |mutant: &&Mutant| {
+            self.switches.get(mutant.name).copied().ok_or(Error::NoSwitch(mutant.name))
+        };
+        let switches = mutants.iter().map(switch_of).collect::<Result<Vec<_>, _>>()?;
+        let test = self.tests.iter().find(|test| test.path == TEST_OF_SEEDS);
+        let job = test.and_then(|test| self.suite.jobs(test, Level::Soak).pop());
+        let (first, count) = (seeds.start.to_string(), seeds.count().to_string());
+        let chosen =
+            [("LIFESIGN_SEED", OsStr::new(&first)), ("LIFESIGN_SEEDS", OsStr::new(&count))];
+        match run(&job.ok_or(Error::NoSeed(None))?, &switches, &chosen)? {
+            Verdict::Passed => Ok(None),
+            Verdict::Failed { output } => match Failure::read(&output) {
+                None => Err(Error::NoSeed(Some(Verdict::Failed { output }))),
+                failure => Ok(failure),
+            },
+            skipped @ Verdict::Skipped { .. } => Err(Error::NoSeed(Some(skipped))),
+        }
+    }
+
     fn play(&self, mutant: &Mutant, program: &Program, jobs: &[Job<'_>]) -> Result<Outcome, Error> {
         let switch = self.switches.get(mutant.name).copied();
         let plain = switch.is_none().then(|| self.plain());
@@ -100,9 +130,9 @@ impl Judge {
             let Some(test) = tests.find(|it| it.path == job.test.path) else {
                 return Ok(Outcome::NoTest);
             };
-            return Ok(match run(&Job { test, ..*job }, switch)? {
+            return Ok(match run(&Job { test, ..*job }, switch.as_slice(), &[])? {
                 Verdict::Passed => continue,
-                Verdict::Failed { output } if has_ended(&output) => match run(job, None)? {
+                Verdict::Failed { output } if has_ended(&output) => match run(job, &[], &[])? {
                     Verdict::Passed => Outcome::Killed(job.to_string()),
                     unchanged => Outcome::Inconclusive(job.to_string(), unchanged),
                 },
@@ -119,20 +149,22 @@ fn has_ended(output: &str) -> bool {
     output.trim_end().lines().last().is_some_and(|it| it.starts_with("test result: FAILED."))
 }
 
-fn run(job: &Job<'_>, switch: Option<Switch>) -> Result<Verdict, Error> {
+fn run(job: &Job<'_>, switches: &[Switch], more: &[(&str, &OsStr)]) -> Result<Verdict, Error> {
     static RUNS: AtomicUsize = AtomicUsize::new(0);
     // A test that fails may leave files. The paths of its sockets must be short.
     let name = format!("mutant-{}-{}", process::id(), RUNS.fetch_add(1, Ordering::Relaxed));
     let folder = env::temp_dir().join(name);
     fs::create_dir(&folder).map_err(Error::at(&folder))?;
-    let number = switch.map(|it| it.0.to_string()).unwrap_or_default();
+    let numbers: Vec<_> = switches.iter().map(|switch| switch.0.to_string()).collect();
+    let numbers = numbers.join(" ");
     let environment = [
-        (switch::VARIABLE, OsStr::new(&number)),
+        (switch::VARIABLE, OsStr::new(&numbers)),
         ("TMPDIR", folder.as_os_str()),
         ("PROPTEST_DISABLE_FAILURE_PERSISTENCE", OsStr::new("1")),
         // Without optimisation, the copies of engines take more than the default of 2 MiB.
         ("RUST_MIN_STACK", OsStr::new("16777216")),
     ];
+    let environment = [&environment, more].concat();
     let verdict = job.run(&folder.join("log"), &environment).map_err(Error::at(&folder));
     let _left = fs::remove_dir_all(&folder);
     verdict

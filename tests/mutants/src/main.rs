@@ -4,6 +4,7 @@
 //! mutants                     all mutants, and the planted breaks of public items
 //! mutants --only NAME...      those of these names
 //! mutants --search NAME...    finds a test that kills each, for tests/mutants/killers
+//! mutants --seeds [NAME...]   has drawn seeds find these, or those in tests/mutants/found-by-seeds
 //! mutants --list              the rules
 //! ```
 //!
@@ -19,6 +20,7 @@ mod killers;
 mod list;
 mod mutant;
 mod program;
+mod seeds;
 mod switch;
 mod tree;
 
@@ -32,27 +34,34 @@ use std::time::Instant;
 use self::error::Error;
 use self::judge::{Judge, Outcome};
 use self::mutant::{Fate, Mutant};
+use self::seeds::Failure;
 
 /// Which tests run on a mutant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Tests {
     ItsKiller,
     All,
+    DrawnSeeds,
 }
 
 fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let expected = seeds::expected();
     let (tests, names) = match words.as_slice() {
         [] => (Tests::ItsKiller, &[][..]),
         ["--only", _, ..] => (Tests::ItsKiller, &words[1..]),
         ["--search", _, ..] => (Tests::All, &words[1..]),
+        ["--seeds"] => (Tests::DrawnSeeds, &expected[..]),
+        ["--seeds", ..] => (Tests::DrawnSeeds, &words[1..]),
         ["--list"] => {
             list::all().for_each(|it| println!("{:<32} {}", it.name, it.rule));
             return ExitCode::SUCCESS;
         }
         _ => {
-            eprintln!("usage: mutants [--only NAME... | --search NAME... | --list]");
+            eprintln!(
+                "usage: mutants [--only NAME... | --search NAME... | --seeds [NAME...] | --list]"
+            );
             return ExitCode::from(2);
         }
     };
@@ -61,7 +70,8 @@ fn main() -> ExitCode {
         eprintln!("mutants: none is named '{name}'; see --list");
         return ExitCode::from(2);
     }
-    match play(tests, |name| names.is_empty() || names.contains(&name)) {
+    let is_chosen = |name: &str| names.is_empty() || names.contains(&name);
+    match if tests == Tests::DrawnSeeds { play_seeds(is_chosen) } else { play(tests, is_chosen) } {
         Ok(true) => return ExitCode::SUCCESS,
         Ok(false) => {}
         Err(error) => eprintln!("mutants: {error}"),
@@ -101,6 +111,21 @@ fn play(tests: Tests, is_chosen: impl Fn(&str) -> bool) -> Result<bool, Error> {
     let (all, seconds) = (mutants.len() + breaks.len(), begun.elapsed().as_secs());
     println!("{all} mutants, {} not as expected, {seconds} s", wrong.len());
     Ok(wrong.is_empty())
+}
+
+/// Returns whether seeds have found all.
+fn play_seeds(is_chosen: impl Fn(&str) -> bool) -> Result<bool, Error> {
+    let (begun, judge) = (Instant::now(), Judge::new()?);
+    let sought: Vec<_> = list::all().filter(|mutant| is_chosen(mutant.name)).collect();
+    let all = sought.len();
+    let left = seeds::hunt(
+        sought,
+        |mutants, seeds| judge.play_seeds(mutants, seeds),
+        |mutant, Failure { seed, verdict }| println!("{}: seed {seed}: {verdict}", mutant.name),
+    )?;
+    left.iter().for_each(|mutant| println!("not found: {}", mutant.name));
+    println!("{all} mutants, {} not found, {} s", left.len(), begun.elapsed().as_secs());
+    Ok(left.is_empty())
 }
 
 /// Judges one mutant, and prints the outcome.

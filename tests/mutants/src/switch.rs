@@ -1,8 +1,9 @@
-//! Puts many mutants into one build, in which an environment variable switches one of them on.
+//! Puts many mutants into one build, in which an environment variable switches some of them on.
 //!
 //! The body of each changed function becomes `if is_on(7) { changed } else { original }`. That is
 //! not possible outside of functions, in a `const fn`, or where the two bodies have different types
-//! behind an `impl Trait`. Such a mutant needs a build of its own.
+//! behind an `impl Trait`; there the body of a closure can have the switch. Any other such mutant
+//! needs a build of its own.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,7 +14,7 @@ use crate::error::Error;
 use crate::mutant::{Change, Mutant};
 use crate::tree::{Files, read};
 
-/// The environment variable with the number of the switch that is on.
+/// The environment variable with the numbers of the switches that are on, and blanks between them.
 pub(crate) const VARIABLE: &str = "LIFESIGN_MUTANT";
 
 /// Every changed crate depends on the core, so the function that reads the variable goes there.
@@ -115,9 +116,13 @@ impl Source {
             text.push_str(&format!(
                 "pub fn is_on(switch: usize) -> bool {{
                     extern crate std;
-                    static ON: std::sync::OnceLock<Option<usize>> = std::sync::OnceLock::new();
-                    Some(switch) == *ON.get_or_init(|| \
-                        std::env::var({VARIABLE:?}).ok()?.parse().ok())
+                    use std::{{sync::OnceLock, vec::Vec}};
+                    static ON: OnceLock<Vec<bool>> = OnceLock::new();
+                    ON.get_or_init(|| {{
+                        let text = std::env::var({VARIABLE:?}).unwrap_or_default();
+                        let on = || text.split(' ').filter_map(|word| word.parse::<usize>().ok());
+                        (0..=on().max().unwrap_or(0)).map(|at| on().any(|it| it == at)).collect()
+                    }}).get(switch) == Some(&true)
                 }}"
             ));
         }
@@ -137,7 +142,8 @@ fn find_functions(tokens: TokenStream, found: &mut Vec<Function>) {
                 let has = |words: &[String], word| words.iter().any(|it| it == word);
                 match head.iter().position(|it| it == "fn").map(|at| head.split_at(at)) {
                     None => find_functions(group.stream(), found),
-                    Some((before, after)) if has(before, "const") || has(after, "impl") => {}
+                    Some((before, _)) if has(before, "const") => {}
+                    Some((_, after)) if has(after, "impl") => find_closures(group.stream(), found),
                     Some(_) => {
                         let body = group.span().byte_range();
                         found.push(Function { body, changed: BTreeMap::new() });
@@ -147,6 +153,21 @@ fn find_functions(tokens: TokenStream, found: &mut Vec<Function>) {
             }
             _ => {}
         }
+    }
+}
+
+/// Appends the closures whose bodies have braces.
+fn find_closures(tokens: TokenStream, found: &mut Vec<Function>) {
+    let mut follows_bar = false;
+    for token in tokens {
+        match &token {
+            TokenTree::Group(group) if follows_bar && group.delimiter() == Delimiter::Brace => {
+                found.push(Function { body: group.span().byte_range(), changed: BTreeMap::new() });
+            }
+            TokenTree::Group(group) => find_closures(group.stream(), found),
+            _ => {}
+        }
+        follows_bar = matches!(token, TokenTree::Punct(sign) if sign.as_char() == '|');
     }
 }
 
@@ -178,6 +199,7 @@ mod tests {
             ("const A: B = B { x };", false),
             ("const fn f() { x }", false),
             ("fn f() -> impl B { x }", false),
+            ("fn f() -> impl B { a.map(|b| { x }) }", true),
             ("fn f(x: u8) {}", false),
         ] {
             let function = Source::new(text.into()).function_of(&change("x", "y"));

@@ -25,6 +25,7 @@ pub(crate) enum Profile {
 #[derive(Debug)]
 pub(crate) struct Tree {
     top: PathBuf,
+    profile: Profile,
     /// Keeps another run from changing the copy.
     _lock: File,
 }
@@ -35,7 +36,7 @@ impl Tree {
         let top = crate::sources().join("target/mutants").join(name);
         let lock = fs::create_dir_all(&top).and_then(|()| File::open(&top));
         let lock = lock.and_then(|it| it.lock().map(|()| it)).map_err(Error::at(&top))?;
-        let tree = Self { top, _lock: lock };
+        let tree = Self { top, profile, _lock: lock };
         let manifest = read(&crate::sources().join("Cargo.toml"))?;
         tree.write("Cargo.toml", reduced(&manifest, profile))?;
         for path in ["Cargo.lock", "README.md", "core", "firmware", "linux", "tests"] {
@@ -70,7 +71,8 @@ impl Tree {
             .arg("--message-format=json-render-diagnostics,json-diagnostic-short")
             .args(targets.split(' '))
             .current_dir(&self.top)
-            .env("CARGO_INCREMENTAL", "1")
+            // An incremental build inlines little, so that seeds take three times as long.
+            .env("CARGO_INCREMENTAL", if self.profile == Profile::Optimised { "0" } else { "1" })
             .stdin(Stdio::null())
             .output()
             .map_err(Error::at(Path::new("cargo")))?;
