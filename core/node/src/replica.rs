@@ -45,8 +45,6 @@ pub(crate) struct Situation<'s> {
     pub(crate) wanted: Option<Token>,
     /// Whether the replica has writes that were given up, which only a person has overwritten.
     pub(crate) is_overruled: bool,
-    /// Whether a later promotion than the holder's is known. It has stalled, and has yet to notice.
-    pub(crate) is_holder_deposed: bool,
     /// Whether the disk has the stamp as it is.
     pub(crate) is_saved: bool,
     pub(crate) now: Instant,
@@ -233,7 +231,7 @@ impl Replica {
     fn follow(&mut self, situation: &Situation<'_>) -> Option<(Task, Option<Token>)> {
         let (token, _) = situation.promoted.filter(|_| !situation.is_left_alone)?;
         let is_kept = self.copy.followed == Some(token) || situation.is_overruled;
-        if is_kept || situation.is_holder_deposed || self.rests(token, situation.now) {
+        if is_kept || self.rests(token, situation.now) {
             return None;
         }
         self.copy.erase_stamp();

@@ -169,11 +169,13 @@ impl<E: Driven> Node<E> {
         wants.filter_map(|it| Some((it.1.filter(|want| want.phase.is_held())?.token, it.0))).max()
     }
 
-    /// Returns what that server has lately said of this promotion.
+    /// Returns what that server has lately said of this promotion, unless a later one is known. A
+    /// primary that has stalled goes on for a moment.
     pub(super) fn holder_report(&self, id: GroupId) -> Option<&PrimaryReport> {
         let (token, holder) = self.other_holder(id)?;
         let peer = self.peers(id).into_iter().find(|peer| peer.server == holder)?;
-        peer.fresh_report()?.primary.as_ref().filter(|primary| primary.token == token)
+        let primary = peer.fresh_report()?.primary.as_ref()?;
+        (primary.token == token && !self.knows_later_promotion(id, primary.mark)).then_some(primary)
     }
 
     /// Returns whether a group has a floor, and no holder of an earlier release.
@@ -378,8 +380,6 @@ impl<E: Driven> Node<E> {
             holder,
             wanted: held.map(|it| it.0).or_else(|| wants.next().map(|want| want.token)),
             is_overruled: self.is_overruled(id),
-            is_holder_deposed: holder
-                .is_some_and(|holder| self.knows_later_promotion(id, holder.mark)),
             is_saved: !self.saving.has_stamps(),
             now: self.now,
         })

@@ -31,7 +31,6 @@ const IDLE: Situation<'_> = Situation {
     promoted: None,
     holder: None,
     is_overruled: false,
-    is_holder_deposed: false,
     wanted: None,
     is_saved: true,
     now: Instant::ZERO,

@@ -282,9 +282,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "deposed-primary-followed",
         "F4: No replica follows a holder from before its own stamp or floor.",
         &[Change {
-            file: "core/node/src/replica.rs",
-            find: "|| situation.is_holder_deposed ||",
-            replace: "|| (situation.is_holder_deposed && false) ||",
+            file: "core/node/src/node/replicas.rs",
+            find: "!self.knows_later_promotion(id, primary.mark)",
+            replace: "(!self.knows_later_promotion(id, primary.mark) || true)",
         }],
     ),
 ];
