@@ -94,10 +94,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.settings.absent = absent;
     }
 
-    pub(crate) const fn is_absent(&self, group: GroupId) -> bool {
-        self.settings.absent.contains(group)
-    }
-
     /// Returns this server as one that was never told of a change.
     pub(super) fn with_unchanged_settings(mut self) -> Self {
         let version = Version { epoch: 0, digest: self.config.digest.to_le_bytes() };

@@ -136,6 +136,8 @@ pub(super) struct Area {
     opened: Instant,
     memory: Option<Memory>,
     tickets: [Option<Ticket>; MAX_GROUPS],
+    /// The group whose ticket was written last.
+    last_ticket: Option<GroupId>,
     /// The groups that the last read has supported.
     supported: GroupSet,
     watch: Watch,
@@ -154,6 +156,7 @@ impl Area {
             opened: now,
             memory: None,
             tickets: [None; MAX_GROUPS],
+            last_ticket: None,
             supported: GroupSet::EMPTY,
             watch: Watch::new(now),
             pulsed: None,
@@ -207,6 +210,7 @@ impl Area {
             true => None,
             false => self.record_step(server, now, block).or_else(|| {
                 let (group, authority) = self.missing_ticket(&state, server)?;
+                self.last_ticket = Some(group);
                 layout::write(self.id, &(boot, number), block);
                 Some(Step::Ticket(group, number, authority))
             }),
@@ -240,12 +244,12 @@ impl Area {
         })
     }
 
+    /// The groups take turns: on a slow disk, a ticket with a short authority is always missing.
     fn missing_ticket(&self, own: &State, server: &Server<'_>) -> Option<(GroupId, Duration)> {
         let groups = server.groups().zip(&self.tickets).filter(|_| self.has_vote(server));
         let missing = groups.filter(|(_, ticket)| ticket.is_none()).map(|(group, _)| group);
-        // The ticket of a removed group ends within a heartbeat, and would come first again.
-        let mut missing = missing.filter(|(id, _)| !server.engine.is_absent(*id));
-        let next = missing.find(|(id, _)| self.watch.may_write(*id, (own, self.place), server));
+        let due = missing.filter(|(id, _)| self.watch.may_write(*id, (own, self.place), server));
+        let next = due.min_by_key(|(id, _)| Some(*id) <= self.last_ticket);
         next.map(|(id, group)| (id, group.authority))
     }
 

@@ -321,12 +321,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
-        "removed-groups-get-tickets",
-        "The number of a removed group gets no ticket.",
+        "first-groups-keep-the-disk",
+        "The groups take turns at writing their tickets.",
         &[Change {
             file: AREA,
-            find: "!server.engine.is_absent(*id)",
-            replace: "!server.engine.is_absent(*id) || true",
+            find: "Some(*id) <= self.last_ticket",
+            replace: "Some(*id) <= self.last_ticket && false",
         }],
     ),
 ];
