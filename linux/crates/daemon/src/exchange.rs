@@ -267,7 +267,7 @@ impl Daemon {
             Received::Settings(text) => {
                 let known = loaded.and_then(|loaded| self.known(&text, &loaded));
                 let (agreement, running) = self.agreeing();
-                let error = known.and_then(|known| agreement.offer(known, None, running)).err();
+                let error = known.and_then(|known| agreement.offer_received(known, running)).err();
                 if error.is_some() {
                     self.texts.rests_until = self.node.now + REST;
                 }

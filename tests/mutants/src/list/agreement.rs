@@ -354,4 +354,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "self.reload.offered.is_some_and(is_fetched) && false",
         }],
     ),
+    caught(
+        "passed-configuration-offered",
+        "Nor does it take one that they have replaced while it was loaded.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/decisions.rs",
+            find: "to.node.engine().missing_settings() != Some(known.digest())",
+            replace: "to.node.engine().missing_settings() != Some(known.digest()) && false",
+        }],
+    ),
 ];

@@ -15,8 +15,9 @@ impl World {
     pub(super) fn stale_plan(&self) -> Option<String> {
         self.servers().find_map(|host| {
             let process = host.process().filter(|process| !process.has_exited)?;
-            let fresh = self.fresh_settings(host, process)?;
-            let stale = stale_process(host, process, &fresh)?;
+            let by_settings = || stale_process(host, process, &self.fresh_settings(host, process)?);
+            let stale =
+                keeps_passed_text(host, process).then_some("daemon").or_else(by_settings)?;
             Some(format!("the {stale} of {} has not the plan of a fresh start", host.number))
         })
     }
@@ -34,6 +35,17 @@ impl World {
         let outset = Outset::new(file, (process.me(), &name), files.memory.clone(), parse).ok()?;
         outset.read.is_none().then(|| outset.running())
     }
+}
+
+/// Returns whether a daemon has a configuration that is not active, not coming and not in its file.
+fn keeps_passed_text(host: &Host, process: &Process) -> bool {
+    let Some(reload) = process.reload.as_ref().filter(|reload| !reload.is_waiting) else {
+        return false;
+    };
+    let mut read = reload.agreement.read.iter();
+    read.any(|read| read.file.source != reload.file.loaded.source)
+        && process.node.engine().member().change.latest().is_none()
+        && host.executor.is_some()
 }
 
 fn stale_process(host: &Host, process: &Process, fresh: &Config) -> Option<&'static str> {

@@ -12,6 +12,7 @@ use lifesign_host::agreement::{Agreement, Loaded, Running};
 use lifesign_host::config::Config;
 use lifesign_host::config::change::{Needs, Waiting};
 use lifesign_host::node_config;
+use lifesign_host::state::active_config;
 use lifesign_host::state::promises::LongestPromise;
 use lifesign_net::config_transfer::id_of;
 use lifesign_node::apply::{self, FileId, Refusal};
@@ -24,6 +25,7 @@ use super::host::Brain;
 use super::programs::read;
 use super::server::Process;
 use super::{Daemon, Micros, World};
+use crate::fault::Helper;
 
 /// How long a text rests that could not be used.
 const REST: Duration = Duration::from_millis(10_000);
@@ -42,6 +44,8 @@ pub(super) struct Reload {
     rests_until: Instant,
     /// The text that it has asked for, and when the answer is there.
     asked: Option<(Digest, Micros)>,
+    /// The text that has come, until the executor has loaded it.
+    loading: Option<active_config::Text>,
 }
 
 impl Reload {
@@ -58,6 +62,7 @@ impl Reload {
             replaced: None,
             rests_until: Instant::ZERO,
             asked: None,
+            loading: None,
         }
     }
 
@@ -157,11 +162,33 @@ impl World {
             return self.take_up(place, process, now);
         }
         let host = self.hosts.at(place);
-        let (number, can_load) =
-            (host.number, host.executor.is_some() && now >= reload.rests_until);
-        let Some(missing) = process.node.engine().missing_settings().filter(|_| can_load) else {
+        let (number, is_stalled) = (host.number, host.is_stalled(Helper::Executor, self.now));
+        if host.executor.is_none() || now < reload.rests_until {
             return;
-        };
+        }
+        let missing = process.node.engine().missing_settings();
+        if let Some(missing) = missing.filter(|_| reload.loading.is_none()) {
+            reload.loading = self.fetch_text(number, reload, missing);
+        }
+        let Some(text) = reload.loading.take_if(|_| !is_stalled) else { return };
+        let known = reload.agreement.received(&text, &self.text_with(&text.source).loaded);
+        let known = known.expect("a text with its digest");
+        self.reveal(place, &known);
+        let running = Running { node: &mut process.node, promises: &mut reload.promises, now };
+        if reload.agreement.offer_received(known, running) != Ok(true)
+            && missing == Some(text.digest)
+        {
+            reload.rests_until = now + REST;
+        }
+    }
+
+    /// Asks for a text, and returns it once it has come.
+    fn fetch_text(
+        &self,
+        number: u8,
+        reload: &mut Reload,
+        missing: Digest,
+    ) -> Option<active_config::Text> {
         let answered = self.now + 2 * self.network.delay;
         reload.asked.take_if(|(asked, _)| *asked != missing);
         let is_answered = reload.asked.get_or_insert((missing, answered)).1 <= self.now;
@@ -177,16 +204,7 @@ impl World {
                 .text(missing)
                 .filter(|_| self.are_connected(number, peer))
         };
-        let text =
-            reload.agreement.text(missing).or_else(|| (0..self.setup.servers()).find_map(of_peer));
-        let Some(text) = text else { return };
-        let known = reload.agreement.received(&text, &self.text_with(&text.source).loaded);
-        let known = known.expect("a text with its digest");
-        self.reveal(place, &known);
-        let running = Running { node: &mut process.node, promises: &mut reload.promises, now };
-        if reload.agreement.offer(known, None, running) != Ok(true) {
-            reload.rests_until = now + REST;
-        }
+        reload.agreement.text(missing).or_else(|| (0..self.setup.servers()).find_map(of_peer))
     }
 
     /// Runs `lifesign recover` on a server, for the members with these names.

@@ -217,6 +217,19 @@ impl Agreement {
         rest.map(settle).collect()
     }
 
+    /// Offers a configuration from another node, unless the cluster has left it behind while it was
+    /// loaded.
+    pub fn offer_received(
+        &mut self,
+        known: Known,
+        to: Running<'_, impl Driven>,
+    ) -> Result<bool, String> {
+        if to.node.engine().missing_settings() != Some(known.digest()) {
+            return Ok(false);
+        }
+        self.offer(known, None, to)
+    }
+
     /// Gives the node a configuration that it has read first in an `epoch`, or got from another
     /// node. Returns whether it has taken it. If that gives the members other numbers than this
     /// process does, the node starts again instead.
