@@ -261,7 +261,9 @@ impl<E: Driven> Node<E> {
         let (former, floor) = (self.former(id), self.engine.floor(id)?.highest());
         let epoch = self.engine.settings_in_force().0.epoch;
         let carried = |it: Stamp| if self.has_void_stamp(id) { it } else { it.carried_to(epoch) };
-        let stamp = replica.copy.stamp.map(carried).or_else(|| Some(former?.stamp));
+        // A founding that has failed leaves a stamp, which may be older than that of another name.
+        let stamps = [former.map(|former| former.stamp), replica.copy.stamp.map(carried)];
+        let stamp = stamps.into_iter().flatten().max_by_key(|stamp| stamp.mark);
         Some(Report {
             name: config.floor?,
             floor: former.map_or(floor, |former| former.floor),

@@ -14,6 +14,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "failed-founding-hides-later-stamps",
+        "Until a name has a floor, a replica tells the latest of its stamps.",
+        &[Change {
+            file: "core/node/src/node/replicas.rs",
+            find: ".max_by_key(|stamp| stamp.mark);",
+            replace: ".last();",
+        }],
+    ),
+    caught(
         "former-floor-untold",
         "Under a new name, a replica tells the floor of its former one.",
         &[Change {
