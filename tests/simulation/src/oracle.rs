@@ -313,6 +313,10 @@ impl Oracle {
         self.blame_word(host, wrong, at);
         self.places.role(host, group, role, reason, at);
         if let Role::Starting(token) = role {
+            // The readers move after a promotion, which may be tried again long after a failure.
+            if self.terms.has_readers && group == 0 {
+                self.service.broken_until(at);
+            }
             self.judge_start(host, group, token.0, at);
         }
     }

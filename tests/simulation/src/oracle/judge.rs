@@ -180,7 +180,11 @@ impl Oracle {
                 format!("{voter} promises group {group} to {} {waited} us after its start", new.to);
             self.blame(Rule::BootWait, at, about, what);
         }
-        if let Some(old) = gone.filter(|old| self.still_wants(group, old)) {
+        // A server that is a quorum by itself ends a claim and starts under the next in one turn.
+        let is_own_next = |old: &Promise| {
+            promise.is_some_and(|new| [old.to, new.to] == [voter; 2] && new.token > old.token)
+        };
+        if let Some(old) = gone.filter(|old| self.still_wants(group, old) && !is_own_next(old)) {
             let what = format!(
                 "{voter} takes group {group} from {}, to whom it is promised under token {} until \
                  {} us, and who wants it still; it is promised to {:?} now",
@@ -273,7 +277,8 @@ impl Oracle {
     pub(super) fn judge_due(&mut self, at: Micros) {
         let Some((healed, due)) = self.service.due(&self.terms, at) else { return };
         for group in 0..self.terms.groups {
-            let may_wait = group == 0 && self.terms.is_database_kept_apart;
+            let may_wait = (group == 0 && self.terms.is_database_kept_apart)
+                || self.readiness.may_bar(&self.terms);
             if self.terms.has_room && !may_wait && self.book.served_until(group) <= due {
                 let what = format!(
                     "nobody has group {group} up {} us after everything was repaired",
@@ -296,7 +301,8 @@ impl Oracle {
     /// Judges whether a server has `group` that is not ready, although another one is.
     fn judge_choice(&mut self, group: u8, due: Micros) {
         let terms = &self.terms;
-        if terms.is_placed(group) || !self.readiness.has_choice(terms, group) {
+        let asks_replica = terms.has_readers && group == 1;
+        if terms.is_placed(group) || asks_replica || !self.readiness.has_choice(terms, group) {
             return;
         }
         let has = |host: &u8| self.book.until(group, terms.place(*host)) > due;

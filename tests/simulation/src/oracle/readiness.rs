@@ -32,6 +32,13 @@ impl Readiness {
         (0..terms.nodes).any(|host| !self.is_ready(host, group))
     }
 
+    /// Returns whether a group may have to wait until a server is ready, and others with it. Of a
+    /// database, only one replica may be current.
+    pub(super) fn may_bar(&self, terms: &Terms) -> bool {
+        let lacks_server = (0..terms.groups).any(|group| !self.has_choice(terms, group));
+        terms.requires_ready && (lacks_server || (terms.has_data && self.is_limited(terms, 0)))
+    }
+
     /// Returns whether some server is ready for a group.
     pub(super) fn has_choice(&self, terms: &Terms, group: u8) -> bool {
         (0..terms.nodes).any(|host| self.is_ready(host, group))

@@ -38,6 +38,12 @@ pub(super) struct Terms {
     /// Whether the first group has data, and makes way for another. Only the world knows then
     /// whether a current replica has room.
     pub(super) is_database_kept_apart: bool,
+    /// Whether a group goes where a replica of the first one is current.
+    pub(super) has_readers: bool,
+    /// Whether the first group has data.
+    pub(super) has_data: bool,
+    /// Whether a group runs only on a server that is ready.
+    pub(super) requires_ready: bool,
     /// R: the heartbeat.
     pub(super) heartbeat: Micros,
     /// The silence after which a peer is lost.
@@ -93,6 +99,9 @@ impl Terms {
             has_slow_failover: setup.has_quorum_disk || setup.data.is_some(),
             is_database_kept_apart: setup.data.is_some()
                 && setup.apart.iter().any(|(group, _)| *group == 0),
+            has_readers: setup.has_readers,
+            has_data: setup.data.is_some(),
+            requires_ready: setup.requires_ready,
             heartbeat: setup.heartbeat_ms * 1000,
             dead: setup.dead_ms * 1000,
             promise: setup.promise_for(setup.promise_ms) * 1000,
