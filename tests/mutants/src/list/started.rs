@@ -13,6 +13,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "stuck-node-comes-back",
+        "A daemon that could not stop a guarded service does not start again beside it.",
+        &[Change {
+            file: "linux/crates/host/src/process/leftovers.rs",
+            find: "guarded.map_or_else(|| Ok(unstopped.iter().filter_map(leftover).collect()), Err)",
+            replace: "Ok(Vec::new())",
+        }],
+    ),
+    caught(
         "guard-of-the-record-alone",
         "A guard that is set later covers a service that was started without it.",
         &[Change {

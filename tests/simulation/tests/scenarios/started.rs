@@ -34,6 +34,20 @@ fn a_service_whose_monitor_fails_is_stopped_by_the_record() {
 }
 
 #[test]
+fn no_daemon_starts_beside_a_guarded_service_that_neither_answers_nor_stops() {
+    let mut world = running(Guard::Fence, 1);
+    world.apply(&Fault::Agent { host: 0, group: 0, manner: Manner::FailStop });
+    world.kill(0);
+    world.fail_monitor(0, 0);
+    world.start(0);
+    world.run_for(500 * MS);
+    say(&mut world, 0, Order::Standby);
+    world.run_for(10_000 * MS);
+    safe(&world);
+    assert!(world.daemon(0).is_none() && !world.runs_service(1, 0), "{}", world.told());
+}
+
+#[test]
 fn a_service_that_the_record_lacks_is_stopped_before_the_first_frame_too() {
     let mut world = running(Guard::Stop, 5);
     world.crash(1);
