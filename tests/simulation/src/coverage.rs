@@ -7,7 +7,7 @@ use crate::fault::{Fault, Helper, Manner, Order};
 use crate::scene::{Holder, Scene, Taker};
 
 /// The kinds of faults that a plan is drawn from.
-pub const KINDS: [&str; 71] = [
+pub const KINDS: [&str; 73] = [
     "loss",
     "burst",
     "delay",
@@ -79,6 +79,8 @@ pub const KINDS: [&str; 71] = [
     "storage",
     "disk-path",
     "edit",
+    "confirm",
+    "by-hand",
 ];
 
 /// Returns the name under which a fault is counted: agents and orders have one for each manner.
@@ -112,6 +114,8 @@ pub const fn name(fault: &Fault) -> &'static str {
             Order::Disable => "disable",
             Order::Enable => "enable",
             Order::Move(_) => "move",
+            Order::Confirm => "confirm",
+            Order::ByHand => "by-hand",
         },
         Fault::KillHelper { helper, .. } => match helper {
             Helper::Executor => "kill-executor",

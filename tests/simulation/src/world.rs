@@ -14,7 +14,7 @@
 //! | what they work on | `programs`, `database`, `storage`, `quorum_disk`, `rehearsal`, `word` |
 //! | what goes on without them: kernel lease, standstill | `kernel` |
 //! | frames on their way | `queue`, `network`, `serial`, `line` |
-//! | faults, and somebody who means ill | `apply`, `attack` |
+//! | faults, an operator, and somebody who means ill | `apply`, `hands`, `attack` |
 //! | what is seen of it all | `observe`, `resets`, `status`, `liveness`, `plans`, `epochs` |
 //! | stories about members and data, and operators who play them | `cluster` |
 
@@ -33,6 +33,7 @@ mod feeder;
 #[cfg(test)]
 mod fields;
 mod file;
+mod hands;
 mod host;
 mod jobs;
 mod kernel;

@@ -216,6 +216,10 @@ pub enum Order {
     Enable,
     /// Bring it to this server.
     Move(u8),
+    /// The servers whose fences it waits for are switched off, and that is confirmed.
+    Confirm,
+    /// It is in maintenance, and its guarded service is started here by hand.
+    ByHand,
 }
 
 /// Which keys a process has while they are rotated, in order.

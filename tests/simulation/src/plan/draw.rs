@@ -41,6 +41,8 @@ pub(crate) fn is_possible(kind: &str, setup: &Setup) -> bool {
         "disk-path" => setup.has_quorum_disk,
         "rekey" => setup.spare_witnesses == 0,
         "kill-feeder" => setup.has_watchdog(),
+        "confirm" => setup.guard == Guard::Fence,
+        "by-hand" => setup.guard != Guard::Address,
         _ => setup.wiring.is_some() || !LINES.contains(&kind),
     }
 }
@@ -356,9 +358,8 @@ impl Draw {
             "hang" | "fail-start" | "fail-stop" | "lie-started" | "lie-stopped" | "slow"
             | "late" => self.agent(kind, scene),
             "standby" | "takeover" | "leave" | "failed" | "unable" | "unready" | "maintain"
-            | "unwell" | "restart" | "reinit" | "resume" | "disable" | "enable" | "move" => {
-                self.order(kind, scene)
-            }
+            | "unwell" | "restart" | "reinit" | "resume" | "disable" | "enable" | "move"
+            | "confirm" | "by-hand" => self.order(kind, scene),
             "cut-line" | "stick-line" | "noise" | "mend-line" | "bytes" | "stranger"
             | "replay-request" | "reset-stuck" | "reset-free" => self.line(kind, scene),
             "replica" | "storage" | "disk-path" => self.hit_data(kind, scene),
@@ -468,10 +469,14 @@ impl Draw {
                 2 | 3 => self.random.pick(&Edit::STRUCTURAL),
                 _ => self.random.pick(&members),
             };
-            if is_judged(edit, &self.setup) && can_edit(&self.setup, group, edit) {
+            if self.can_make(group, edit) {
                 return Card::Edit { group, edit };
             }
         }
+    }
+
+    fn can_make(&self, group: u8, edit: Edit) -> bool {
+        is_judged(edit, &self.setup) && can_edit(&self.setup, group, edit)
     }
 
     fn deliver(&mut self, group: u8, edit: Edit, scene: &Scene) -> Fault {
@@ -565,6 +570,8 @@ impl Draw {
             "restart" => Order::Restart,
             "reinit" => Order::Reinit,
             "maintain" => Order::Maintain(self.random.pick(&[1, 4, 10]) * self.span()),
+            "confirm" => Order::Confirm,
+            "by-hand" => Order::ByHand,
             "resume" => Order::Resume,
             "disable" => Order::Disable,
             "enable" => Order::Enable,

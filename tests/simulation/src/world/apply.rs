@@ -190,7 +190,10 @@ impl World {
         });
         if let Some(saying) = saying(order, group) {
             return self.say(host, &saying);
+        } else if order == Order::Confirm {
+            return self.switch_off_and_confirm(place);
         }
+        let stands_still = self.hosts.at(place).standstill.is_some();
         for number in meant {
             let Some(id) = ids[usize::from(number)] else { continue };
             let has_check = self.setup.leader_of(number).is_none();
@@ -200,8 +203,11 @@ impl World {
                     site.is_ready = order == Order::Ready;
                     self.end_watches(place);
                 }
+                // Nothing dies on a machine that stands still.
+                Order::Failed if stands_still => {}
                 Order::Failed => self.end_programs(place, Some(number)),
                 Order::Reinit => self.command(host, |node, now| _ = node.order_reinit(id, now)),
+                Order::ByHand => self.work_by_hand(place, number),
                 Order::Unwell => self.fail_monitor(host, number),
                 Order::Restart => {
                     self.command(host, |node, now| _ = node.order_restart((id, 0), now));
@@ -240,6 +246,8 @@ fn saying(order: Order, group: Option<GroupId>) -> Option<Saying> {
         | Order::Unwell
         | Order::Restart
         | Order::Reinit
+        | Order::Confirm
+        | Order::ByHand
         | Order::Able
         | Order::Unable
         | Order::Ready

@@ -109,6 +109,8 @@ pub(super) enum Appearance {
     Down,
     /// It works on, and does not answer.
     Unwell,
+    /// An operator has started it on other data.
+    ByHand,
 }
 
 /// What a command does when it ends by itself.

@@ -68,6 +68,9 @@ impl World {
         if let Some(what) = settled.stale_plan() {
             return self.blame(Rule::FreshPlan, format!("{what}:{}", settled.told()));
         }
+        if let Some(what) = settled.unshown_instance() {
+            return self.blame(Rule::RunsOnce, format!("{what}:{}", settled.told()));
+        }
         let good: Vec<&Daemon> =
             settled.daemons().filter(|it| it.verdict() == Verdict::Good).collect();
         let groups = || 0..self.setup.groups;
@@ -154,9 +157,11 @@ impl World {
                     )
                 })
                 .collect();
+            let saved: Vec<_> =
+                world.servers().map(|host| (&host.disk.stamps, &host.disk.floors)).collect();
             self.blame(
                 Rule::Recovers,
-                format!("after all faults, servers say {said:?}:{}", world.told()),
+                format!("after all faults, servers say {said:?} with {saved:?}:{}", world.told()),
             );
         }
     }

@@ -46,8 +46,16 @@ const NOISE: [&str; 12] = [
 /// Kinds that take others back, or that nothing takes back.
 const LEFT_OUT: [&str; 7] = ["mend", "resume", "enable", "reset-free", "flap", "rekey", "edit"];
 
-/// Kinds that end a holder or one of its processes. Every seed has them.
-const USUAL: [&str; 5] = ["crash", "kill", "kill-daemon", "kill-executor", "leave"];
+/// Kinds that end a holder, one of its processes or its service. Every seed has them.
+const USUAL: [&str; 7] =
+    ["crash", "kill", "kill-daemon", "kill-executor", "leave", "confirm", "unwell"];
+
+/// Edits that leave a program running which the file has no more.
+const OF_SERVICES: [Edit; 4] =
+    [Edit::Successor, Edit::QuickSuccessor, Edit::RemoveService, Edit::MoveService];
+
+/// Edits that give to one group what the holder of another has.
+const BETWEEN_GROUPS: [Edit; 2] = [Edit::SwapAddresses, Edit::MoveService];
 
 /// What is done to a cluster at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,12 +74,26 @@ pub(super) struct Victim {
     pub(super) group: u8,
 }
 
+/// A rule that a server has loaded at its boot. It lets no frame of another server pass.
+#[derive(Clone, Debug)]
+struct Firewall {
+    /// What takes it back.
+    remedy: Vec<Fault>,
+    /// How many more storms it outlasts.
+    storms: u64,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Storms {
     /// What this seed draws from.
     blows: Vec<Blow>,
     /// Whether the commands of all services use their whole timeouts.
     is_late: bool,
+    /// The edits that it makes more often than others.
+    favourites: Vec<Edit>,
+    /// How many in a hundred servers come back behind a firewall.
+    walled_percent: u64,
+    firewall: Option<Firewall>,
     /// How many more blows the present storm has.
     left: u64,
     /// What takes back each of those that last.
@@ -109,8 +131,30 @@ impl Storms {
         if is_possible("edit", setup) {
             blows.extend(vec![Blow::Edit; random.pick(&[0, 3, 8])]);
         }
-        let is_late = random.chance(40);
-        Self { blows, is_late, left: 0, remedies: Vec::new(), needs_boots: false }
+        // These modes rest on what a server has last heard of a silent one.
+        let is_pair = setup.fence_delay_ms.is_some();
+        if is_pair {
+            blows.extend(["confirm", "confirm", "confirm", "crash"].map(Blow::Kind));
+        } else if setup.storage_fence.is_some() {
+            blows.extend(["leave", "leave", "pause", "pause", "kill"].map(Blow::Kind));
+        }
+        // Only this guard rests on how long a stop takes.
+        let is_timed = setup.guard == Guard::Stop;
+        let favourites: &[Edit] = match (is_timed, is_pair) {
+            (true, _) => &OF_SERVICES,
+            (_, true) => &BETWEEN_GROUPS,
+            _ => &Edit::STRUCTURAL,
+        };
+        Self {
+            blows,
+            is_late: random.chance(if is_timed { 70 } else { 40 }),
+            favourites: (0..2).map(|_| random.pick(favourites)).collect(),
+            walled_percent: random.pick(&[0, 20, 60]),
+            firewall: None,
+            left: 0,
+            remedies: Vec::new(),
+            needs_boots: false,
+        }
     }
 
     /// Returns what is so from the beginning.
@@ -154,7 +198,11 @@ impl Draw {
     pub(super) fn faults_in(&mut self, storms: &mut Storms, scene: &Scene) -> Vec<Fault> {
         if storms.are_calm() && std::mem::take(&mut storms.needs_boots) {
             let off = self.machines().into_iter().filter(|host| !scene.runs(*host));
-            return off.map(|host| Fault::Boot { host }).collect();
+            let mut faults: Vec<_> = off.map(|host| Fault::Boot { host }).collect();
+            storms.firewall.iter_mut().for_each(|firewall| firewall.storms -= 1);
+            let over = storms.firewall.take_if(|firewall| firewall.storms == 0);
+            faults.extend(over.into_iter().flat_map(|firewall| firewall.remedy));
+            return faults;
         }
         if storms.are_calm() || self.random.chance(25) {
             self.victim = None;
@@ -165,11 +213,12 @@ impl Draw {
         }
         if storms.left == 0 || (!storms.remedies.is_empty() && self.random.chance(30)) {
             let at = self.random.below(storms.remedies.len() as u64);
-            return storms.remedies.swap_remove(usize::try_from(at).unwrap_or(0));
+            let remedy = storms.remedies.swap_remove(usize::try_from(at).unwrap_or(0));
+            return self.behind_firewall(storms, remedy);
         }
         storms.left -= 1;
         let blow = self.random.pick(&storms.blows);
-        let faults = self.strike(blow, scene);
+        let faults = self.strike(blow, &storms.favourites, scene);
         let manner = if storms.is_late { Manner::Late } else { Manner::Honest };
         let remedy: Vec<_> =
             faults.iter().filter_map(|fault| self.remedy(*fault, manner)).collect();
@@ -177,18 +226,36 @@ impl Draw {
         faults
     }
 
+    /// Returns a remedy that leaves the firewall as it is, or boots a server behind a new one.
+    fn behind_firewall(&mut self, storms: &mut Storms, mut remedy: Vec<Fault>) -> Vec<Fault> {
+        if let Some(firewall) = &storms.firewall {
+            remedy.retain(|fault| !firewall.remedy.contains(fault));
+        } else if let [Fault::Boot { host: host @ ..16 }] = remedy[..]
+            && self.random.chance(storms.walled_percent)
+        {
+            let cuts = cuts(host, 0..self.setup.servers());
+            let mends = cuts.iter().filter_map(|cut| self.remedy(*cut, Manner::Honest)).collect();
+            storms.firewall = Some(Firewall { remedy: mends, storms: 2 + self.random.below(4) });
+            remedy.splice(..0, cuts);
+        }
+        remedy
+    }
+
     fn machines(&self) -> Vec<u8> {
         let witnesses = self.setup.witnesses + self.setup.spare_witnesses;
         (0..self.setup.servers()).chain(16..16 + witnesses).collect()
     }
 
-    fn strike(&mut self, blow: Blow, scene: &Scene) -> Vec<Fault> {
+    fn strike(&mut self, blow: Blow, favourites: &[Edit], scene: &Scene) -> Vec<Fault> {
         match blow {
             Blow::Split => self.split(scene),
             Blow::PowerCut => (0..self.setup.nodes).map(|host| Fault::Crash { host }).collect(),
             Blow::Edit => {
                 // Most keys decide nothing about who runs what.
+                let (group, edit) = (self.group(), self.random.pick(favourites));
+                let is_favourite = self.random.chance(40) && self.can_make(group, edit);
                 let card = match self.any_edit() {
+                    _ if is_favourite => Card::Edit { group, edit },
                     Card::Edit { edit: Edit::Key(_), .. } => self.any_edit(),
                     card => card,
                 };
@@ -199,6 +266,13 @@ impl Draw {
                     (0..self.setup.groups)
                         .map(|group| Fault::Agent { host, group, manner })
                         .collect()
+                }
+                // A service that hangs neither answers nor stops.
+                fault @ Fault::Order { host, order: Order::Unwell, .. }
+                    if is_assumed("fail-stop", &self.setup) && self.random.chance(50) =>
+                {
+                    let stuck = |group| Fault::Agent { host, group, manner: Manner::FailStop };
+                    (0..self.setup.groups).map(stuck).chain([fault]).collect()
                 }
                 fault => vec![fault],
             },
@@ -213,13 +287,13 @@ impl Draw {
             1 => others.retain(|_| self.random.chance(50)),
             _ => {}
         }
-        let cut = |from, to| Fault::Cut { from, to, link: None };
-        let others = others.into_iter().filter(|other| *other != host);
-        let mut faults: Vec<_> =
-            others.flat_map(|other| [cut(host, other), cut(other, host)]).collect();
+        let mut faults = cuts(host, others);
         let lines = (0..self.setup.nodes).filter(|_| self.setup.wiring.is_some());
         let lines = lines.filter(|line| self.random.chance(if *line == host { 80 } else { 30 }));
         faults.extend(lines.map(|line| Fault::CutLine { line, way: None }));
+        // The fence devices of a pair may be behind the same switch.
+        let hides_fences = self.setup.fence_delay_ms.is_some() && self.random.chance(40);
+        faults.extend(hides_fences.then_some(Fault::ResetStuck { stuck: true }));
         faults
     }
 
@@ -252,12 +326,19 @@ impl Draw {
     }
 }
 
+/// Returns what parts a machine from `others` on all networks.
+fn cuts(host: u8, others: impl IntoIterator<Item = u8>) -> Vec<Fault> {
+    let cut = |from, to| Fault::Cut { from, to, link: None };
+    let others = others.into_iter().filter(|other| *other != host);
+    others.flat_map(|other| [cut(host, other), cut(other, host)]).collect()
+}
+
 const fn opposite(order: Order) -> Option<Order> {
     match order {
         Order::Standby => Some(Order::Takeover),
         Order::Unable => Some(Order::Able),
         Order::Unready => Some(Order::Ready),
-        Order::Maintain(_) => Some(Order::Resume),
+        Order::Maintain(_) | Order::ByHand => Some(Order::Resume),
         Order::Disable => Some(Order::Enable),
         _ => None,
     }

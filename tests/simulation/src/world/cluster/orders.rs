@@ -9,6 +9,7 @@ use super::{Cluster, HOSTS, SERVERS, TICK_MS, machine};
 use crate::fault::Fault;
 use crate::seen::Seen;
 use crate::world::file::member_name;
+use crate::world::hands::TIME_OF_DAY;
 use crate::world::{Daemon, keyring};
 
 impl Cluster {
@@ -48,7 +49,6 @@ impl Cluster {
 
     /// Runs `lifesign fence confirm` for `host`, and returns whether a group has waited for that.
     pub fn confirm_fenced(&mut self, server: usize, host: usize) -> bool {
-        const TIME_OF_DAY: u64 = 1_800_000_000;
         let seconds = TIME_OF_DAY + self.now * TICK_MS / 1000;
         let settings = self.host(server).process().map(|process| &process.settings);
         let named = settings.and_then(|settings| settings.node(&member_name(machine(host))));
