@@ -18,10 +18,12 @@
 //! | resets, and proof where `fence` asks for it | `resets` |
 //! | what goes out on serial lines | `lines` |
 //!
-//! `terms` has the arithmetic and every bound, as formulas of the settings.
+//! `terms` has the arithmetic and every bound, as formulas of the settings. `files` lets them
+//! follow edits.
 
 mod book;
 mod decrees;
+mod files;
 mod hearing;
 mod judge;
 mod lines;
@@ -37,9 +39,11 @@ mod verdict;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use files::{FileTerms, GroupTerms};
+pub(crate) use terms::Members;
 pub use verdict::{Assumption, Rule, Wrong};
 
-use lifesign_core::group::{Guard, Reason, Role};
+use lifesign_core::group::{Reason, Role};
 
 use crate::fault::{Edit, Fault, Helper, Manner, Order};
 use crate::seen::{End, Seen};
@@ -123,7 +127,7 @@ impl Oracle {
     /// Takes note of what was seen at `at`, which is never earlier than what was seen before.
     pub fn see(&mut self, at: Micros, seen: &Seen) {
         self.see_machines(at, seen);
-        if self.terms.has_other_members && !is_about_machines(seen) {
+        if self.terms.has_mixed_names && !is_about_machines(seen) {
             return;
         }
         self.judge_due(at);
@@ -148,8 +152,8 @@ impl Oracle {
                 self.judge_service(Instance { host, group, program }, runs, is_guarded, at);
             }
             Seen::StopInterrupted { host } => self.stop_may_be_late(host),
-            Seen::Edited => self.terms.is_edited = true,
-            Seen::MembersEdited => self.terms.has_other_members = true,
+            Seen::GroupsEdited => self.terms.has_other_groups = true,
+            Seen::NamesMixed => self.terms.has_mixed_names = true,
             Seen::MeetingLost { host } => self.verdicts.broke(Assumption::MeetingSaved { host }),
             Seen::Silent { host, group } => self.silent(host, group, at),
             Seen::Role { host, group, role, reason } => self.role(host, group, role, reason, at),
@@ -269,7 +273,7 @@ impl Oracle {
         let rest =
             running.fold(0, |all: Voters, (voter, it)| all | Voters::from(it.running) << voter);
         let relays = self.terms.has_dongle && host >= 16 && !self.terms.has_network;
-        if calm && self.terms.is_quorum(rest) && !relays {
+        if calm && self.terms.is_certain_quorum(rest) && !relays {
             let book = &self.book;
             self.service.died(&self.terms, |group| book.until(group, place) > at, at);
         } else {
@@ -309,7 +313,9 @@ impl Oracle {
             is_new = *wants != wanted;
             *wants = wanted;
         }
-        let wrong = self.decrees.role(place, group, (role, reason), is_new, at);
+        // A word names groups by their numbers in frames.
+        let bound = if self.terms.group(group).is_replaced { Role::Idle } else { role };
+        let wrong = self.decrees.role(place, group, (bound, reason), is_new, at);
         self.blame_word(host, wrong, at);
         self.places.role(host, group, role, reason, at);
         if let Role::Starting(token) = role {
@@ -333,7 +339,9 @@ impl Oracle {
     /// Returns whether everybody runs, everything is held, and nothing has been broken for long.
     fn is_calm(&self, at: Micros) -> bool {
         self.service.is_calm(&self.terms, at)
-            && self.members.iter().all(|member| member.running)
+            && self.members.iter().enumerate().all(|(place, member)| {
+                member.running || !self.terms.may_be_member(self.terms.host(place))
+            })
             && (0..self.terms.groups).all(|group| self.book.served_until(group) > at)
     }
 
@@ -383,7 +391,7 @@ impl Oracle {
         if let Fault::Edit { group, edit: Edit::RenameGroup | Edit::RemoveGroup, .. } = *fault {
             self.renamed.push(group);
         }
-        if self.terms.has_other_members {
+        if self.terms.has_mixed_names {
             return;
         }
         if let Fault::Stall { span, .. } = *fault {
@@ -444,11 +452,6 @@ const fn is_about_machines(seen: &Seen) -> bool {
             | Seen::Fault(_)
             | Seen::MeetingLost { .. }
     )
-}
-
-/// Returns whether every other server is silent before a group starts.
-fn fenced(terms: &Terms) -> bool {
-    terms.guard == Guard::Fence && !terms.has_storage_fences
 }
 
 fn request(seen: &Seen) -> Option<(Request, u8, u32)> {

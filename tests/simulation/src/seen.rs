@@ -112,10 +112,10 @@ pub enum Seen {
         /// Whose.
         host: u8,
     },
-    /// A file differs for the first time from those with which the cluster was installed.
-    Edited,
-    /// From now on, a member's number in frames may be another than that of its machine.
-    MembersEdited,
+    /// From now on, a group may have another guard, other services or other virtual IPs.
+    GroupsEdited,
+    /// From now on, a machine may have any name, or be a copy of another.
+    NamesMixed,
     /// A server with a quorum disk starts, and has not saved its first meeting with the other.
     MeetingLost {
         /// Which.

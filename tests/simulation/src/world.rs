@@ -58,6 +58,7 @@ mod start;
 mod status;
 mod storage;
 mod supervisor;
+mod terms;
 mod text;
 mod witness;
 mod word;
@@ -127,8 +128,12 @@ pub struct World {
     texts: Vec<Arc<file::Text>>,
     /// Whether one of them differs from those with which the cluster was installed.
     is_edited: bool,
+    /// Whether one gives a group another guard, other services or other virtual IPs.
+    has_other_groups: bool,
     /// Whether a member's number in frames may be another than that of its machine.
     has_other_members: bool,
+    /// Whether a machine may have any name, or be a copy of another.
+    has_mixed_names: bool,
     epochs: epochs::Epochs,
     /// Whether nodes may change the configuration on both sides of a split.
     pub has_forks: bool,
@@ -204,7 +209,9 @@ impl World {
             hosts: Hosts::new(&setup, &mut random),
             texts: Vec::new(),
             is_edited: false,
+            has_other_groups: false,
             has_other_members: false,
+            has_mixed_names: false,
             epochs: epochs::Epochs::default(),
             has_forks: setup.fence_delay_ms.is_some(),
             ledger: database::Ledger::new(),

@@ -11,6 +11,8 @@ use crate::world::Micros;
 
 /// How many of a host's last frames prove that an answer to them is recent.
 const FRESH: u64 = 8;
+/// While a witness is silent, one of so many frames looks for it, and need not echo anybody.
+const FOR_SILENT_WITNESSES: u64 = 8;
 /// How many of a host's last frames are remembered.
 const KEPT: usize = 64;
 
@@ -63,6 +65,8 @@ struct Heard {
 #[derive(Clone, Debug)]
 pub(super) struct Hearing {
     members: usize,
+    /// How many of them are servers.
+    servers: usize,
     dead: Micros,
     senders: Vec<Sender>,
     /// For each host, one after the other, what it has heard of each.
@@ -74,6 +78,7 @@ impl Hearing {
         let members = terms.members();
         Self {
             members,
+            servers: terms.nodes.into(),
             dead: terms.dead,
             senders: vec![Sender::default(); members],
             heard: vec![Heard::default(); members * members],
@@ -97,7 +102,11 @@ impl Hearing {
         let heard = &self.heard[from * self.members..][..self.members];
         // Who has not proved himself may be forgotten, so only the next frame surely echoes him.
         let before = std::mem::replace(&mut sender.sent, at);
-        let is_echoed = |it: &Heard| it.alive.is_some() || it.new_came >= before;
+        let looks_for_witness = from < self.servers
+            && sequence.is_multiple_of(FOR_SILENT_WITNESSES)
+            && heard[self.servers..].iter().any(|witness| witness.alive.is_none());
+        let is_echoed =
+            |peer: &Heard| !looks_for_witness && (peer.alive.is_some() || peer.new_came >= before);
         let echoes = heard.iter().map(|it| (it.boot, if is_echoed(it) { it.echoed } else { 0 }));
         let slot = usize::try_from(sequence).unwrap_or(0) % KEPT;
         if let Some(frame) = sender.frames.get_mut(slot) {

@@ -1,13 +1,12 @@
 //! Each promise, judged.
 
 use lifesign_core::engine::Condition;
-use lifesign_core::group::Guard;
 
 use super::Oracle;
 use super::book::Flaw;
 use super::resets::Request;
 use super::service::{Cause, TooLong};
-use super::terms::{ROUNDING, Voters};
+use super::terms::{Farewell, ROUNDING, Voters};
 use super::verdict::{Assumption, Rule, Wrong, rests_on};
 use crate::seen::{ENDLESS, Promise, Seen};
 use crate::world::Micros;
@@ -17,7 +16,8 @@ type About = (Option<u8>, Option<u8>);
 
 impl Oracle {
     pub(super) fn blame(&mut self, rule: Rule, at: Micros, (host, group): About, what: String) {
-        if self.terms.is_edited && rule.rests_on_first_file() {
+        let is_replaced = group.is_some_and(|group| self.terms.group(group).is_replaced);
+        if (self.terms.has_mixed_names || is_replaced) && rule.rests_on_numbers() {
             return;
         }
         let wrong = Wrong { rule, at, host, group, what, beyond: None };
@@ -53,7 +53,7 @@ impl Oracle {
         let about = (Some(host), Some(group));
         // What a fence guards goes on until it is stopped, also when the machine has stood still:
         // nobody starts it elsewhere meanwhile.
-        let goes_on = self.terms.guard == Guard::Fence && before.token == token;
+        let goes_on = self.terms.group(group).may_be_fenced && before.token == token;
         if !goes_on && (before.until <= at || before.token != token) {
             let voters = self.book.supporters(group, place, token, at);
             if until > at && !self.terms.is_quorum(voters) {
@@ -64,7 +64,11 @@ impl Oracle {
                 self.blame(Rule::Backed, at, about, what);
             }
         }
-        if until != ENDLESS && until > at && !self.is_in_time(host, place, until, at) {
+        // Nothing rests on when a watchdog ends what a fence guards.
+        let is_fenced_service = self.terms.group(group).must_be_fenced
+            && !(self.terms.has_other_groups || self.terms.has_storage_fences);
+        let has_end = until != ENDLESS && !is_fenced_service;
+        if has_end && until > at && !self.is_in_time(host, place, until, at) {
             let what = format!(
                 "{host} is to have group {group} up until {until} us, {} us from now, and no \
                  quorum has heard it so recently",
@@ -131,7 +135,7 @@ impl Oracle {
 
     /// Judges what is up of `group` until `at` by what has been promised.
     pub(super) fn judge_book(&mut self, group: u8, at: Micros) {
-        if self.terms.guard == Guard::Fence {
+        if self.terms.group(group).may_be_fenced {
             // What runs there is not up to promises once it has started.
             return;
         }
@@ -174,7 +178,7 @@ impl Oracle {
             before.is_some_and(|it| same(&it) && left(new) <= left(&it) * 11 / 10)
         };
         if let Some(new) = promise.filter(|new| !retold(new))
-            && waited + ROUNDING < member.wait
+            && waited + ROUNDING < member.wait.min(self.terms.shortest_wait)
         {
             let what =
                 format!("{voter} promises group {group} to {} {waited} us after its start", new.to);
@@ -229,7 +233,8 @@ impl Oracle {
             self.verdicts.blame(wrong, excuses);
         }
         let own = self.members.get(place).map_or(0, |member| member.boot);
-        if super::fenced(&self.terms)
+        if self.terms.group(group).must_be_fenced
+            && !self.terms.has_storage_fences
             && let Some(other) = self.resets.unproven(&self.terms, host, own)
         {
             let what = format!("{host} starts group {group} and nothing proves {other} silent");
@@ -243,10 +248,17 @@ impl Oracle {
         self.resets.sees(host, peer, condition, at);
         let (by, of) = (self.terms.place(host), self.terms.place(peer));
         self.hearing.sees(by, of, condition, at);
+        let farewell = Farewell { stays: host, leaves: peer };
+        if matches!(condition, Condition::Left(_)) {
+            self.terms.farewells.retain(|known| known.stays != peer && *known != farewell);
+            self.terms.farewells.push(farewell);
+        }
         let Condition::Lost(boot) = condition else { return };
         let Some(last) = self.hearing.fresh_at(by, of, boot.bits()) else { return };
         let silent = self.terms.most_shown(host, at.saturating_sub(last));
-        if silent + ROUNDING < self.terms.dead {
+        // A machine that goes is forgotten, and echoed no more.
+        let are_members = self.terms.must_be_member(host) && self.terms.must_be_member(peer);
+        if are_members && silent + ROUNDING < self.terms.dead {
             let what = format!("{host} gives {peer} up, of whom it has heard {} us ago", at - last);
             self.blame(Rule::NotLost, at, (Some(host), None), what);
         }
@@ -277,8 +289,8 @@ impl Oracle {
     pub(super) fn judge_due(&mut self, at: Micros) {
         let Some((healed, due)) = self.service.due(&self.terms, at) else { return };
         for group in 0..self.terms.groups {
-            let may_wait = (group == 0 && self.terms.is_database_kept_apart)
-                || self.readiness.may_bar(&self.terms);
+            let may_wait =
+                (group == 0 && self.terms.may_database_wait) || self.readiness.may_bar(&self.terms);
             if self.terms.has_room && !may_wait && self.book.served_until(group) <= due {
                 let what = format!(
                     "nobody has group {group} up {} us after everything was repaired",
@@ -363,13 +375,13 @@ impl Oracle {
             return self.blame(Rule::ResetAsked, at, about, what);
         };
         let (place, dongle) = (self.terms.place(target), self.terms.place(16));
-        let dead = self.terms.dead;
+        let dead = self.terms.longest_dead;
         // On a line that cannot carry what is said, what comes in last may be of an earlier start.
         if let Some((boot, last)) = self.hearing.last(dongle, place)
             && self.terms.has_room
             && last < at
             && request.boot.is_some_and(|named| named != boot)
-            && at - last < dead * 9 / 10
+            && at - last < self.terms.dead * 9 / 10
         {
             let what = format!("{target} is reset in another start than the one that is meant");
             self.blame(Rule::RightStart, at, about, what);

@@ -1,5 +1,5 @@
-//! One holder and growing tokens, judged by the machines alone. This takes over from the book once
-//! the members are others than those of the first file.
+//! One holder and growing tokens, judged by the machines alone. This takes over from the book in
+//! stories in which machines are renamed and copied.
 
 use lifesign_core::group::{Reason, Role};
 
@@ -49,7 +49,7 @@ impl Oracle {
         let mut others = (0..).zip(group.answers).filter(|(other, _)| *other != host && until > at);
         let other = others.find(|(_, until)| *until > at).map(|(other, _)| other);
         let was_doubled = std::mem::replace(&mut group.is_doubled, other.is_some());
-        if let Some(other) = other.filter(|_| !was_doubled && self.terms.has_other_members) {
+        if let Some(other) = other.filter(|_| !was_doubled && self.terms.has_mixed_names) {
             let what = format!("{host} and {other} both answer for address {number}");
             self.blame(Rule::OneHolder, at, (Some(host), Some(number)), what);
         }
@@ -58,7 +58,7 @@ impl Oracle {
     fn starts(&mut self, host: u8, group: u8, token: u32, at: Micros) {
         let largest = &mut self.machines.0[usize::from(group)].token;
         let before = std::mem::replace(largest, token.max(*largest));
-        if token <= before && self.terms.has_other_members && !self.renamed.contains(&group) {
+        if token <= before && self.terms.has_mixed_names && !self.renamed.contains(&group) {
             let what = format!("{host} starts group {group} under token {token} after {before}");
             let (rule, about) = (Rule::TokensGrow, Some(host));
             let wrong = Wrong { rule, at, host: about, group: Some(group), what, beyond: None };

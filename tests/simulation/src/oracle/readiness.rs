@@ -29,18 +29,21 @@ impl Readiness {
 
     /// Returns whether any server is not ready for a group.
     pub(super) fn is_limited(&self, terms: &Terms, group: u8) -> bool {
-        (0..terms.nodes).any(|host| !self.is_ready(host, group))
+        (0..terms.nodes).any(|host| terms.may_be_member(host) && !self.is_ready(host, group))
     }
 
     /// Returns whether a group may have to wait until a server is ready, and others with it. Of a
     /// database, only one replica may be current.
     pub(super) fn may_bar(&self, terms: &Terms) -> bool {
         let lacks_server = (0..terms.groups).any(|group| !self.has_choice(terms, group));
-        terms.requires_ready && (lacks_server || (terms.has_data && self.is_limited(terms, 0)))
+        let lacks_room = terms.ties.iter().any(|(group, _)| self.is_limited(terms, *group));
+        terms.requires_ready
+            && (lacks_server || lacks_room || (terms.has_data && self.is_limited(terms, 0)))
     }
 
     /// Returns whether some server is ready for a group.
     pub(super) fn has_choice(&self, terms: &Terms, group: u8) -> bool {
-        (0..terms.nodes).any(|host| self.is_ready(host, group))
+        let is_remote = |host: u8| group == 0 && terms.remote.contains(&host);
+        terms.certain_nodes().any(|host| !is_remote(host) && self.is_ready(host, group))
     }
 }

@@ -102,7 +102,7 @@ impl Resets {
 
     /// Returns of whom `host` in its start `own` has no proof that it is silent or well.
     pub(super) fn unproven(&self, terms: &Terms, host: u8, own: u64) -> Option<u8> {
-        (0..terms.nodes).filter(|other| *other != host).find(|other| {
+        terms.certain_nodes().filter(|other| *other != host).find(|other| {
             let condition = self.conditions.get(&(host, *other));
             match condition.map_or(Condition::Unmet, |(condition, _)| *condition) {
                 Condition::Alive(_) | Condition::Left(_) => false,

@@ -1,8 +1,6 @@
 //! How long nobody answers: after one failure in an otherwise calm cluster, and after everything
 //! was repaired.
 
-use lifesign_core::group::Guard;
-
 use super::terms::Terms;
 use crate::world::Micros;
 
@@ -110,7 +108,7 @@ impl Service {
             *cause = match held(group) {
                 false => Some(Cause::Nothing),
                 // How long a reset takes is not promised.
-                true if terms.guard == Guard::Fence => None,
+                true if terms.group(group).may_be_fenced => None,
                 true => Some(Cause::Death),
             };
         }

@@ -1,5 +1,6 @@
 //! Each promise once kept and once broken, in streams that are written by hand.
 
+mod files;
 mod resets;
 
 use lifesign_core::engine::Condition;
@@ -294,7 +295,7 @@ fn who_is_heard_is_not_lost() {
     let lost = |silent: Micros| {
         let mut story = Story::fast();
         let condition = Condition::Lost(BootId::new(boot(1)));
-        story.pass_but(silent, &[1]).see(Seen::Peer { host: 0, peer: 1, condition });
+        story.pass(15).pass_but(silent, &[1]).see(Seen::Peer { host: 0, peer: 1, condition });
         story
     };
     lost(22).end(&[]);

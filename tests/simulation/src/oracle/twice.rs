@@ -34,7 +34,7 @@ impl Oracle {
         let Instance { host, group, program } = instance;
         self.running.0.remove(&instance);
         self.places.unfreeze(host, group);
-        if !runs || (!is_guarded && !self.terms.is_edited) {
+        if !runs || (!is_guarded && !self.terms.has_other_groups) {
             return;
         }
         let other = self.running.0.iter().find(|other| other.program % 16 == program % 16);

@@ -89,8 +89,8 @@ impl Rule {
         matches!(self, Self::WritesKept | Self::OneWriter)
     }
 
-    /// Returns whether it is judged by the numbers of the first file, which an edit may change.
-    pub(super) const fn rests_on_first_file(self) -> bool {
+    /// Returns whether it is judged by the numbers that members and groups have in frames.
+    pub(super) const fn rests_on_numbers(self) -> bool {
         matches!(
             self,
             Self::Backed
@@ -229,9 +229,9 @@ pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
         (Assumption::StateKept { .. }, Rule::WritesKept) => return true,
         (Assumption::HonestAgent { .. }, Rule::OneWriter | Rule::WritesKept) => return true,
         (Assumption::StateKept { .. }, _) => {}
-        (_, Rule::RunsOnce | Rule::WritesKept) if terms.is_edited => return true,
+        (_, Rule::RunsOnce | Rule::WritesKept) if terms.has_other_groups => return true,
         (Assumption::HonestAgent { .. } | Assumption::StopsInTime { .. }, Rule::OneHolder)
-            if terms.is_edited =>
+            if terms.has_other_groups =>
         {
             return false;
         }
@@ -242,7 +242,8 @@ pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
 
 /// Returns the same, whatever data there is and whichever file is active.
 fn always_rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
-    let unless_fenced = terms.guard != Guard::Fence || terms.is_edited || terms.has_storage_fences;
+    let unless_fenced =
+        terms.guard != Guard::Fence || terms.has_other_groups || terms.has_storage_fences;
     let rule =
         if matches!(rule, Rule::RunsOnce | Rule::WritesKept) { Rule::OneHolder } else { rule };
     match (broken, rule) {

@@ -195,9 +195,12 @@ impl World {
         }
         let stands_still = self.hosts.at(place).standstill.is_some();
         for number in meant {
+            let site = &mut self.hosts.at(place).sites[usize::from(number)];
+            // A machine is repaired also for a group that its file lacks at the moment.
+            site.is_equipped |= order == Order::Able;
+            site.is_ready |= order == Order::Ready;
             let Some(id) = ids[usize::from(number)] else { continue };
             let has_check = self.setup.leader_of(number).is_none();
-            let site = &mut self.hosts.at(place).sites[usize::from(number)];
             match order {
                 Order::Ready | Order::Unready if has_check => {
                     site.is_ready = order == Order::Ready;

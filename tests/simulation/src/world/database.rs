@@ -159,9 +159,8 @@ impl Host {
 
     /// Returns whether its disk has a stamp such as missed changes leave behind.
     fn has_stamp_without_right(&self) -> bool {
-        let mut saved =
-            self.disk.stamps.iter().filter_map(|(_, stamp)| toml::Value::try_from(stamp).ok());
-        saved.any(|stamp| stamp["source"].as_str() == Some("Founding"))
+        // Its source is private, and TOML has no room for every fingerprint.
+        self.disk.stamps.iter().any(|(_, stamp)| format!("{stamp:?}").contains("source: Founding"))
     }
 
     fn database_group(&self) -> Option<&GroupFile> {
@@ -194,15 +193,19 @@ impl World {
         is_promoted
     }
 
-    /// Returns whether the last primary was removed, was made remote, or has missed two changes. By
-    /// `replicas.md`, the group waits for the operator then, unless another replica was current.
+    /// Returns whether a replica may have missed two changes. By `replicas.md` it is compared with
+    /// all others then. If it is ahead, only the operator promotes it.
+    pub(super) fn has_doubted_replica(&self) -> bool {
+        self.is_edited && self.servers().any(Host::has_stamp_without_right)
+    }
+
+    /// Returns whether the last primary was removed or made remote. By `replicas.md`, the group
+    /// waits for the operator then, unless another replica was current.
     pub(super) fn lacks_last_primary(&self) -> bool {
         let group = self.latest_file().file.group_with(ProgramId::DATABASE);
         let primary = self.ledger.promoted.and_then(|server| self.hosts.get(server));
         group.zip(primary).is_some_and(|(group, host)| {
-            !group.prefer.contains(&host.number)
-                || group.remote.contains(&host.number)
-                || (self.is_edited && host.has_stamp_without_right())
+            !group.prefer.contains(&host.number) || group.remote.contains(&host.number)
         })
     }
 

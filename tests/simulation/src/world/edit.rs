@@ -41,6 +41,15 @@ impl File {
         (is_other && file.clone().load(setup).is_ok()).then_some(file)
     }
 
+    /// Returns whether each group has the same guard, virtual IPs and programs in both.
+    fn has_same_groups(&self, other: &Self) -> bool {
+        let essence = |group: &GroupFile| {
+            let programs = Vec::from_iter(group.own_services().map(|service| service.program));
+            (group.is_renamed, group.guard, group.addresses.clone(), programs)
+        };
+        self.groups.iter().map(essence).eq(other.groups.iter().map(essence))
+    }
+
     fn edit_members(&mut self, edit: Edit, setup: &Setup) -> Option<()> {
         let spare = (0..setup.servers()).find(|server| !self.servers.contains(server));
         let (goes, comes) = match edit {
@@ -151,9 +160,7 @@ pub fn can_edit(setup: &Setup, group: u8, edit: Edit) -> bool {
 impl World {
     /// Edits the file of a server. Nobody delivers a file that `check` refuses.
     pub(super) fn edit(&mut self, number: u8, group: u8, edit: Edit, delivery: Delivery) {
-        if edit.changes_members() {
-            self.forget_numbers();
-        }
+        self.has_other_members |= edit.changes_members();
         // Servers that have never met are an exception of the guarantee.
         let has_met = |member: u8| self.hosts.get(member).is_some_and(|it| it.record().is_some());
         let is_allowed = self.setup.has_agreement
@@ -164,7 +171,11 @@ impl World {
         let Some(Ok(text)) = file.map(|file| self.load(file)) else {
             return self.note("that edit is not possible".to_owned());
         };
-        self.forget_first_file();
+        self.is_edited = true;
+        if !text.file.has_same_groups(&File::new(&self.setup, number)) {
+            self.forget_groups();
+        }
+        self.admit(&text);
         self.see(Seen::Written(edit));
         self.ledger.has_fixed_sites &= !(edit == Edit::Remote || edit.changes_members());
         match delivery {
@@ -177,22 +188,21 @@ impl World {
         }
     }
 
-    /// Tells the oracles that the files may say anything from now on.
-    pub(super) fn forget_first_file(&mut self) {
-        if !std::mem::replace(&mut self.is_edited, true) {
-            self.see(Seen::Edited);
+    /// Tells the oracles that a group's services may be anywhere from now on.
+    fn forget_groups(&mut self) {
+        if !std::mem::replace(&mut self.has_other_groups, true) {
+            self.see(Seen::GroupsEdited);
             for place in 0..usize::from(self.setup.servers()) {
                 (0..self.setup.groups).for_each(|group| self.show(place, group));
             }
         }
     }
 
-    /// Tells them that a member's number in frames may be another than that of its machine.
-    pub(super) fn forget_numbers(&mut self) {
-        self.forget_first_file();
-        if !std::mem::replace(&mut self.has_other_members, true) {
-            self.see(Seen::MembersEdited);
-        }
+    /// Tells them that a machine may have any name from now on.
+    pub(super) fn mix_names(&mut self) {
+        (self.is_edited, self.has_other_members, self.has_mixed_names) = (true, true, true);
+        self.forget_groups();
+        self.see(Seen::NamesMixed);
     }
 
     /// Puts a file on a server. One that its last file did not list is started with it.

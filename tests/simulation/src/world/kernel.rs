@@ -85,11 +85,11 @@ impl World {
     }
 
     /// Tells until when a machine has a group up: its addresses until their lease ends, and a
-    /// guarded service until it is stopped, or until the watchdog ends the machine. Once a file is
-    /// edited, the two may part, and the service is judged by itself.
+    /// guarded service until it is stopped, or until the watchdog ends the machine. Once the groups
+    /// are edited, the two may part, and the service is judged by itself.
     pub(super) fn show(&mut self, place: usize, group: u8) {
         let is_guarded = self.setup.guard != Guard::Address
-            && !self.is_edited
+            && !self.has_other_groups
             && self.setup.storage_fence.is_none();
         let host = self.hosts.at(place);
         let (site, runs) =

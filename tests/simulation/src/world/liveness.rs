@@ -8,6 +8,8 @@ use lifesign_node::alert::Alert;
 use lifesign_node::outlook;
 use lifesign_node::reset_line::Status;
 
+use super::file::server_named;
+use super::host::Host;
 use super::{DONGLE, Daemon, Micros, Mishap, World};
 use crate::oracle::Rule;
 
@@ -19,48 +21,51 @@ impl World {
     /// Gives a clone a whole network and honest agents; what is dead, unready, unable or ordered
     /// stays so. Each group that a node with a quorum could serve must be served in time.
     pub fn try_service(&mut self) {
-        // Which node could serve is known only by the first file, and with all processes.
-        if self.is_edited || self.hosts.iter().any(|host| host.has_daemon() && host.lacks_helper())
-        {
+        // Which node could serve is known only with all processes.
+        if self.hosts.iter().any(|host| host.has_daemon() && host.lacks_helper()) {
             return;
         }
         let mut world = self.clone();
         world.calm_down();
-        let groups = || GroupId::all().take(self.setup.groups.into());
+        let groups = || 0..self.setup.groups;
         let unserved = |world: &Self| {
-            let mut down = groups().filter(|id| !world.is_served(id.number()));
-            down.find(|id| (0..self.setup.nodes).any(|host| world.could_serve(host, *id)))
+            let mut down = groups().filter(|group| !world.is_served(*group));
+            let servers = &world.latest_file().file.servers;
+            down.find(|group| servers.iter().any(|host| world.could_serve(*host, *group)))
         };
-        world.run_until(world.lasting_pause(), |it| groups().all(|id| it.is_served(id.number())));
+        world.run_until(world.lasting_pause(), |it| groups().all(|group| it.is_served(group)));
         world.run_until(self.convergence() + DAMPING + BACK_OFF, |it| unserved(it).is_none());
-        if let Some(id) = unserved(&world) {
-            let obstacles: Vec<_> = world.daemons().map(|it| it.engine().obstacle(id)).collect();
-            let what = format!("{id:?} could be served, with {obstacles:?}:{}", world.told());
+        if let Some(group) = unserved(&world) {
+            let obstacle_on = |host: &Host| {
+                world.daemon(host.number)?.engine().obstacle(host.ids[usize::from(group)]?)
+            };
+            let obstacles: Vec<_> = world.servers().map(obstacle_on).collect();
+            let what = format!("{group} could be served, with {obstacles:?}:{}", world.told());
             self.blame(Rule::ServedIfSafe, what);
         }
     }
 
-    fn is_connected(&self, number: u8, id: GroupId) -> bool {
-        self.hosts.get(number).is_some_and(|host| host.sites[id.index()].is_equipped)
-            && self.is_reachable(number, id.number())
+    fn is_connected(&self, number: u8, group: u8) -> bool {
+        self.hosts.get(number).is_some_and(|host| host.sites[usize::from(group)].is_equipped)
+            && self.is_reachable(number, group)
     }
 
-    fn is_fit(&self, number: u8, id: GroupId) -> bool {
-        self.hosts.get(number).is_some_and(|host| host.sites[id.index()].is_ready)
-            && self.is_connected(number, id)
-            && !self.has(number, Mishap::Program(id.number()))
+    fn is_fit(&self, number: u8, group: u8) -> bool {
+        self.hosts.get(number).is_some_and(|host| host.sites[usize::from(group)].is_ready)
+            && self.is_connected(number, group)
+            && !self.has(number, Mishap::Program(group))
     }
 
-    fn has_unfit_follower(&self, number: u8, id: GroupId) -> bool {
-        let pairs = self.setup.with.iter().filter(|(_, leader)| *leader == id.number());
-        let mut followers = pairs.filter_map(|(follower, _)| GroupId::new(*follower));
+    fn has_unfit_follower(&self, number: u8, leader: u8) -> bool {
+        let groups = (0..).zip(&self.latest_file().file.groups);
+        let mut followers =
+            groups.filter_map(|(follower, group)| (group.with == Some(leader)).then_some(follower));
         followers.any(|it| !self.is_fit(number, it) || self.has_unfit_follower(number, it))
     }
 
     /// Returns whether `daemon` has to fence a node for the group, and cannot or may not.
-    fn cannot_fence(&self, daemon: &Daemon, id: GroupId) -> bool {
+    fn cannot_fence(&self, me: u8, daemon: &Daemon, id: GroupId) -> bool {
         let engine = daemon.engine();
-        let me = engine.config().me.number();
         let hears_dongle = engine.member().peers.alive().iter().any(|it| it.number() == DONGLE);
         let has_device = (self.setup.has_fence_agents && !self.has(me, Mishap::Fence))
             || (self.setup.is_dongle(DONGLE) && hears_dongle);
@@ -73,9 +78,19 @@ impl World {
         })
     }
 
-    fn could_serve(&self, number: u8, id: GroupId) -> bool {
-        let Some(node) = self.daemon(number) else { return false };
-        let engine = node.engine();
+    fn could_serve(&self, number: u8, group: u8) -> bool {
+        let Some((host, node)) = self.hosts.get(number).zip(self.daemon(number)) else {
+            return false;
+        };
+        let Some((process, id)) = host.process().zip(host.ids[usize::from(group)]) else {
+            return false;
+        };
+        let (engine, written) =
+            (node.engine(), &self.latest_file().file.groups[usize::from(group)]);
+        let holder_of = |id| {
+            let holder = outlook::holder(engine, id)?;
+            server_named(&process.settings.nodes.get(holder.index())?.name)
+        };
         let has_quorum = engine
             .config()
             .quorum
@@ -84,14 +99,23 @@ impl World {
         let is_agreed =
             self.daemons().all(|it| it.engine().config().digest == engine.config().digest);
         let is_better_for_leader = |leader| {
-            outlook::holder(engine, leader)
-                .is_some_and(|it| self.has(it.number(), Mishap::Program(id.number())))
-                && self.could_serve(number, leader)
+            holder_of(leader).is_some_and(|holder| self.has(holder, Mishap::Program(group)))
+                && written.with.is_some_and(|leader| self.could_serve(number, leader))
         };
         let lacks_leader =
             matches!(engine.obstacle(id), Some(Obstacle::With(it)) if !is_better_for_leader(it));
+        // Only another node can tell it the active configuration.
+        let is_untaught = engine.obstacle(id) == Some(Obstacle::Outdated)
+            && self
+                .daemons()
+                .map(Daemon::engine)
+                .all(|other| other.is_leaving() || other.obstacle(id) == Some(Obstacle::Outdated));
+        let is_outranked = written.services.iter().any(|service| service.replication.is_some())
+            && self.has_doubted_replica();
         let is_barred = lacks_leader
-            || self.cannot_fence(node, id)
+            || is_outranked
+            || is_untaught
+            || self.cannot_fence(number, node, id)
             || matches!(
                 engine.obstacle(id),
                 Some(
@@ -102,29 +126,29 @@ impl World {
                         | Obstacle::Unreserved(_)
                 )
             );
-        let is_worked_on = outlook::holder(engine, id).map(NodeId::number).is_some_and(|holder| {
-            let is_exclusive = self.setup.guard != Guard::Address && self.is_connected(holder, id);
+        let is_worked_on = holder_of(id).is_some_and(|holder| {
+            let is_exclusive = written.guard != Guard::Address && self.is_connected(holder, group);
             engine.maintenance_end(id).is_some()
-                && !self.setup.is_bare
+                && written.own_services().next().is_some()
                 && (is_exclusive || holder == number)
         });
         let is_last_resort =
             engine.obstacle(id) == Some(Obstacle::Standby) || engine.maintenance_end(id).is_some();
         // A holder whose failed health check has a weight is still ready.
         let is_unneeded = is_last_resort
-            && self.setup.weight.is_some()
-            && self.serving_hosts(id.number()).next().is_some();
+            && process.settings.groups[id.index()].ready.iter().any(|check| check.weight.is_some())
+            && self.serving_hosts(group).next().is_some();
         // A last resort has to serve the followers too.
         let lacks_follower = is_last_resort
             && outlook::holder(engine, id).is_some()
-            && self.has_unfit_follower(number, id);
+            && self.has_unfit_follower(number, group);
         // Frames of version 1 have no room for evidence.
         let is_untold = self.setup.links == 0
             && !(self.setup.has_names || self.setup.has_agreement)
             && is_last_resort
             && outlook::holder(engine, id).is_some();
         let is_excused = is_barred || is_worked_on || is_unneeded || lacks_follower || is_untold;
-        self.is_fit(number, id) && has_quorum && is_agreed && !is_excused
+        self.is_fit(number, group) && has_quorum && is_agreed && !is_excused
     }
 }
 

@@ -1,5 +1,6 @@
 //! What is seen from outside: who answers, for how long nobody did, and what is told of it.
 
+use super::file::Text;
 use super::{Micros, Setup, World};
 use crate::oracle::{Oracle, Wrong};
 use crate::seen::{Seen, TraceHash};
@@ -77,6 +78,10 @@ impl World {
 
     /// Takes note that whatever was broken has been repaired, and will stay so.
     pub fn healed(&mut self) {
+        if self.is_edited && !self.has_mixed_names {
+            let latest = self.latest_file().terms(&self.setup);
+            self.sight.oracle.settle_on(&latest);
+        }
         self.see(Seen::Healed);
     }
 
@@ -95,26 +100,17 @@ impl World {
     /// Returns how long after [`healed`](Self::healed) every group must be held.
     #[must_use]
     pub fn convergence(&self) -> Micros {
-        self.sight.oracle.convergence() + self.added_by_edits()
+        self.sight.oracle.convergence()
     }
 
     /// Returns the same for a run in which no start or stop has failed.
     pub(super) fn convergence_without_failures(&self) -> Micros {
-        self.sight.oracle.convergence_without_failures() + self.added_by_edits()
+        self.sight.oracle.convergence_without_failures()
     }
 
-    /// Returns by how much longer everything may take with the spans of an edited file.
-    fn added_by_edits(&self) -> Micros {
-        let first = self.texts.first().map(|text| text.loaded.settings.timing.offer);
-        let timings = self.texts.iter().map(|text| text.loaded.settings.timing);
-        let added = timings.filter(|_| self.is_edited).map(|timing| {
-            // What has failed is tried again after ten offers.
-            let offers = 11
-                * (timing.offer.as_micros()
-                    - first.map_or(0, |offer| offer.as_micros()).min(timing.offer.as_micros()));
-            6 * timing.longest_promise.as_micros() + timing.settle.as_micros() + offers
-        });
-        added.max().unwrap_or(0)
+    /// Tells the oracles of a file that was written.
+    pub(super) fn admit(&mut self, text: &Text) {
+        self.sight.oracle.admit(&text.terms(&self.setup));
     }
 
     /// Returns whether something went beyond what is assumed.

@@ -3,7 +3,7 @@
 use lifesign_core::engine::Condition;
 use lifesign_core::frame;
 use lifesign_core::member::{Heard, Rejected};
-use lifesign_core::node::NodeId;
+use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::peer::{Ending, Peers};
 use lifesign_core::promise::{Promise as Word, Voter};
 use lifesign_core::relay::PortId;
@@ -64,7 +64,7 @@ impl World {
     fn run_dongle(&mut self, place: usize, dongle: &mut Dongle, now: Instant) -> Instant {
         let follows = !self.reset_stuck;
         let mut heard = Vec::new();
-        let is_watched = !self.has_other_members;
+        let is_watched = !self.has_mixed_names;
         for (port, bytes) in (0..).zip(&self.hosts.at(place).received).filter(|_| is_watched) {
             self.resets.hear(port, bytes, &mut heard);
         }
@@ -130,7 +130,7 @@ impl World {
         let mut inbox = std::mem::take(&mut host.inbox);
         for waiting @ Arrival { parcel, .. } in inbox.drain(..) {
             let result = read(waiting, self.parcels.bytes(parcel));
-            if let Some(seen) = arrival(number, self.parcels.bytes(parcel), &result) {
+            if let Some(seen) = self.arrival(number, self.parcels.bytes(parcel), &result) {
                 self.see(seen);
             }
             self.parcels.release(parcel);
@@ -154,7 +154,7 @@ impl World {
     }
 
     pub(super) fn arrived(&mut self, to: u8, bytes: &[u8], result: &Result<Heard, Rejected>) {
-        if let Some(seen) = arrival(to, bytes, result) {
+        if let Some(seen) = self.arrival(to, bytes, result) {
             self.see(seen);
         }
     }
@@ -165,20 +165,68 @@ impl World {
         place: usize,
         peers: &Peers<M, E, G, L>,
     ) {
-        for peer in 0..self.setup.nodes {
-            let Some(of) = NodeId::new(peer).and_then(|peer| peers.get(peer)) else { continue };
+        let condition_of = |peer: NodeId| {
+            let of = peers.get(peer)?;
             let condition = match (of.session(), of.ending()) {
                 (Some(session), _) => Condition::Alive(session.boot),
                 (None, Some(Ending::Lost(boot))) => Condition::Lost(boot),
                 (None, Some(Ending::Left(boot))) => Condition::Left(boot),
                 (None, None) => Condition::Unmet,
             };
-            self.tell_condition(place, peer, condition);
+            Some((peer, condition))
+        };
+        // It may give a new start of a server a number of its own.
+        let servers = (0..).take(M).filter_map(NodeId::new);
+        self.tell_conditions(place, servers.filter_map(condition_of));
+    }
+
+    /// Tells how a process sees the other machines, given how it sees each number in frames.
+    pub(super) fn tell_conditions(
+        &mut self,
+        place: usize,
+        peers: impl Iterator<Item = (NodeId, Condition)>,
+    ) {
+        let is_server = self.hosts.at(place).number < DONGLE;
+        if (is_server && !self.has_other_members) || self.has_mixed_names {
+            return peers.for_each(|(id, seen)| self.tell_condition(place, id.number(), seen));
+        }
+        let mut machines = [Condition::Unmet; 32];
+        for (_, condition) in peers {
+            let (Condition::Alive(boot) | Condition::Lost(boot) | Condition::Left(boot)) =
+                condition
+            else {
+                continue;
+            };
+            let known = self.machine_with(boot).map(|machine| &mut machines[usize::from(machine)]);
+            if let Some(known) = known.filter(|known| !matches!(known, Condition::Alive(_))) {
+                *known = condition;
+            }
+        }
+        for machine in (0..self.setup.servers()).chain(16..=self.setup.last_witness()) {
+            self.tell_condition(place, machine, machines[usize::from(machine)]);
         }
     }
 
+    /// Returns the machine of this cluster on which a start has run.
+    fn machine_with(&self, boot: BootId) -> Option<u8> {
+        let mut own = self.hosts.iter().filter(|host| Hosts::is_own(host.number));
+        own.find(|host| host.boots.contains(&boot.bits())).map(|host| host.number)
+    }
+
+    /// Returns what is seen of a frame that a process has read: nothing unless it was rightly
+    /// tagged.
+    fn arrival(&self, to: u8, bytes: &[u8], result: &Result<Heard, Rejected>) -> Option<Seen> {
+        if !matches!(result, Ok(_) | Err(Rejected::Stale(_))) || !Hosts::is_own(to) {
+            return None;
+        }
+        let header = frame::peek(bytes).ok()?;
+        let machine = self.has_other_members.then(|| self.machine_with(header.boot)).flatten();
+        let from = machine.unwrap_or_else(|| header.sender.number());
+        Some(Seen::Arrived { from, to, boot: header.boot.bits(), sequence: header.sequence })
+    }
+
     /// Tells how a process sees a member, if that has changed.
-    pub(super) fn tell_condition(&mut self, place: usize, peer: u8, condition: Condition) {
+    fn tell_condition(&mut self, place: usize, peer: u8, condition: Condition) {
         let host = self.hosts.at(place);
         let number = host.number;
         if std::mem::replace(&mut host.conditions[usize::from(peer)], condition) != condition {
@@ -194,7 +242,7 @@ impl World {
         voter: &Voter<G>,
         now: Instant,
     ) {
-        for at in 0..usize::from(if self.has_other_members { 0 } else { self.setup.groups }) {
+        for at in 0..usize::from(if self.has_mixed_names { 0 } else { self.setup.groups }) {
             let group = u8::try_from(at).unwrap_or(u8::MAX);
             let Some(id) = lifesign_core::group::GroupId::new(group) else { return };
             let host = self.hosts.at(place);
@@ -244,14 +292,4 @@ impl World {
 /// Returns whether two promises look alike from outside.
 fn is_same(one: Option<Word>, other: Option<Word>) -> bool {
     one.map(|one| (one.to, one.until)) == other.map(|other| (other.to, other.until))
-}
-
-/// Returns what is seen of a frame that a process has read: nothing unless it was rightly tagged.
-fn arrival(to: u8, bytes: &[u8], result: &Result<Heard, Rejected>) -> Option<Seen> {
-    if !matches!(result, Ok(_) | Err(Rejected::Stale(_))) || !Hosts::is_own(to) {
-        return None;
-    }
-    let header = frame::peek(bytes).ok()?;
-    let (from, boot, sequence) = (header.sender.number(), header.boot.bits(), header.sequence);
-    Some(Seen::Arrived { from, to, boot, sequence })
 }

@@ -152,7 +152,7 @@ impl World {
         }
         line.busy = true;
         let number = u8::try_from(at).unwrap_or(u8::MAX);
-        let seen = if self.has_other_members { Vec::new() } else { line.watch(number, &bytes) };
+        let seen = if self.has_mixed_names { Vec::new() } else { line.watch(number, &bytes) };
         let span = Line::span(self.setup.baud, bytes.len());
         let parcel = self.parcels.put(&bytes);
         self.queue.push(self.now + span, Happening::Bytes { line: at, parcel });

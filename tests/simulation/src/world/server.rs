@@ -396,9 +396,7 @@ impl World {
         let is_disk = |peer: &NodeId| peer.is_witness() && self.setup.has_quorum_disk;
         let peers: NodeSet =
             engine.member().others().iter().filter(|peer| !is_disk(peer)).collect();
-        for peer in peers.iter() {
-            self.tell_condition(place, peer.number(), engine.condition(peer));
-        }
+        self.tell_conditions(place, peers.iter().map(|peer| (peer, engine.condition(peer))));
         self.tell_admin_state(place, engine);
         // A promise ends because a group was given up, and a group starts because of promises.
         self.tell_roles(place, engine, |role| !role.needs_authority());

@@ -125,7 +125,9 @@ impl World {
             node.alerts().iter().any(|(alert, _)| match alert {
                 Alert::Unfenceable(..) => true,
                 Alert::Barred(id) => {
-                    matches!(node.bar(*id), Some(Bar::Renamed)) || self.lacks_last_primary()
+                    matches!(node.bar(*id), Some(Bar::Renamed))
+                        || self.lacks_last_primary()
+                        || self.has_doubted_replica()
                 }
                 _ => false,
             })

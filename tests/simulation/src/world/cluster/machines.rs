@@ -52,7 +52,7 @@ impl Cluster {
             self.world.set_clock_error(machine(host), 0);
             self.start_at(host, 0);
         }
-        self.world.forget_numbers();
+        self.world.mix_names();
         self.world.epochs.latest = self.latest;
         let first = self.world.configuration(&written.installed);
         self.world.epochs.all.insert(0, first);
