@@ -139,7 +139,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     fn poll_fence(&mut self) -> Option<Event> {
-        if !self.now.has_reached(self.fence_from()) {
+        // Claims end and nodes return also while nobody may be fenced yet.
+        let may_fence = self.now.has_reached(self.fence_from());
+        if !may_fence && self.has_rules_of_0_3 {
             return None;
         }
         for group in GroupId::all().take(self.groups.len()) {
@@ -153,10 +155,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             let present: NodeSet = self.unfenced(group).map(|(node, _)| node).collect();
             let asked = self.group(group)?.fence_asked.intersection(present);
             self.with(group, |state| state.fence_asked = asked);
-            let Some((node, boot)) = self.unfenced(group).find(|(node, _)| !asked.contains(*node))
-            else {
-                continue;
-            };
+            let unasked = self.unfenced(group).find(|(node, _)| !asked.contains(*node));
+            let Some((node, boot)) = unasked.filter(|_| may_fence) else { continue };
             self.with(group, |state| state.fence_asked.insert(node));
             return Some(Event::FenceNeeded { group, node, boot });
         }

@@ -219,4 +219,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: ".alive()",
         }],
     ),
+    caught(
+        "fence-asked-for-an-earlier-claim",
+        "Each claim asks for its fences, also one that begins while nobody may be fenced yet.",
+        &[Change {
+            file: "core/src/engine/event.rs",
+            find: "if !may_fence && self.has_rules_of_0_3 {",
+            replace: "if !may_fence {",
+        }],
+    ),
 ];
