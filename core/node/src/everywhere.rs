@@ -75,10 +75,15 @@ impl Everywhere {
         self.stack.iter().find(|it| it.present.name == name).map(Service::state)
     }
 
-    /// Returns whether a program may be running.
+    /// Returns the programs that may be running.
+    pub fn programs(&self) -> impl Iterator<Item = Fingerprint> {
+        self.stack.iter().map(|service| service.present.program)
+    }
+
+    /// Returns whether a program is among them.
     #[must_use]
     pub fn has(&self, program: Fingerprint) -> bool {
-        self.stack.iter().any(|it| it.present.program == program)
+        self.programs().any(|other| other == program)
     }
 
     /// Has these services run from now on.

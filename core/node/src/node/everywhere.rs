@@ -6,6 +6,7 @@ use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::time::Instant;
 
 use super::{Group, Node};
+use crate::effect::Effect;
 use crate::engine::Driven;
 use crate::everywhere::{Command, Everywhere};
 use crate::input::{Outcome, Said};
@@ -90,6 +91,9 @@ impl<E: Driven> Node<E> {
             group.everywhere.handle_monitored(command.program, end, window, self.now);
         } else {
             group.everywhere.handle_changed(command, end, &mut self.out, self.now);
+            if self.reload.waits_for_group && !group.everywhere.has(command.program) {
+                self.out.push(Effect::TakeUp { is_new: false });
+            }
         }
     }
 }

@@ -229,6 +229,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "guarded-beside-an-old-instance",
+        "A service that has run on every node has stopped there before it is guarded.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/decisions.rs",
+            find: "if is_early =>",
+            replace: "if is_early && false =>",
+        }],
+    ),
+    caught(
         "watchdog-only-from-the-start",
         "A group that comes to need the watchdog gets it.",
         &[Change {

@@ -1,10 +1,11 @@
 //! Services that run on every node.
 
 use lifesign_core::admin::AdminCommand;
+use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
 use lifesign_node::input::Outcome;
 use lifesign_node::service::Action;
-use lifesign_tests::fault::{Fault, Order};
+use lifesign_tests::fault::{Delivery, Edit, Fault, Manner, Order};
 use lifesign_tests::random::Random;
 use lifesign_tests::story::{MS, expect_holder, group, safe};
 use lifesign_tests::world::{Setup, World};
@@ -125,6 +126,26 @@ fn through_any_failures_the_order_holds_and_the_cluster_recovers() {
         world.try_recovery();
         assert!((0..3).all(|node| world.instances(node).iter().all(|it| it.runs)), "seed {seed}");
         assert_eq!(world.disorder, [], "seed {seed}: {}", world.told());
+        safe(&world);
+    }
+}
+
+#[test]
+fn one_that_becomes_guarded_has_stopped_on_all_nodes_before_the_change_ends() {
+    let epoch = |world: &World| world.engine(0).unwrap().settings_in_force().0.epoch;
+    for delivery in [Delivery::ReloadedOnAll, Delivery::Applied] {
+        let setup = Setup { guard: Guard::Stop, has_agreement: true, ..Setup::standard(3, 0) };
+        let mut world = World::running(setup.clone(), 1);
+        let switch = Fault::Edit { host: 0, group: 0, edit: Edit::Everywhere, delivery };
+        world.apply(&switch);
+        world.run_for(10_000 * MS);
+        assert!((0..3).all(|node| world.runs_service(node, 0)), "{}", world.told());
+        world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::Late });
+        world.apply(&switch);
+        world.run_for(setup.stop_ms / 2 * MS);
+        assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{}", world.told());
+        world.run_for(10_000 * MS);
+        assert!(!world.runs_service(2, 0) && epoch(&world) == 2, "{}", world.told());
         safe(&world);
     }
 }

@@ -509,6 +509,27 @@ fn one_file_does_not_start_a_guarded_service_on_every_node() {
 }
 
 #[test]
+fn a_service_of_every_node_is_guarded_only_once_it_has_stopped_on_all() {
+    let everywhere = "everywhere = true\nstop_timeout";
+    served(pair("fence", ""), |trial| {
+        let epoch = |trial: &Trial| trial.status("alpha")["settings"]["epoch"].as_u64().unwrap();
+        change(trial, &[["stop_timeout", everywhere]]);
+        reload_both(trial);
+        trial.await_that("both run it", |trial| exists(trial, "twice"));
+        remove(trial, "twice");
+        let before = epoch(trial);
+        trial.write("db.waits", &path(trial, "held").to_string_lossy());
+        trial.write("held", "");
+        change(trial, &[[everywhere, "stop_timeout"]]);
+        reload_both(trial);
+        trial.expect_throughout(1000, "the change waits", |trial| epoch(trial) == before);
+        remove(trial, "held");
+        trial.await_that("the change is active", |trial| epoch(trial) > before);
+        assert!(!exists(trial, "db.alpha") || !exists(trial, "db.beta"));
+    });
+}
+
+#[test]
 fn a_group_that_comes_to_need_the_watchdog_gets_it() {
     let table = "[watchdog]\ndevice = { alpha = 'DIRECTORY/alpha.watchdog', \
                  beta = 'DIRECTORY/beta.watchdog' }\ntimeout = '2s'\n";

@@ -17,6 +17,7 @@ use super::stop_time::WithStopTime;
 use super::{Agreement, Known, Loaded, Unfit, names};
 use crate::config::Config;
 use crate::config::change::{Change, Circumstances, Needs, Waiting, moves, needs_stop, restart};
+use crate::node_config::everywhere_fingerprint;
 use crate::state::active_config::Text;
 use crate::state::promises::LongestPromise;
 
@@ -122,7 +123,9 @@ impl Agreement {
         let is_withheld = file.as_ref().is_ok_and(|file| self.outlasting(file, to.node).is_some());
         let merged = file.map(|file| self.merge_own(file, to.node));
         let mut waiting = merged.iter().flat_map(|(_, waiting)| waiting);
-        let waits = has_removed_groups || waiting.any(|it| it.needs == Needs::GroupStart);
+        let is_early = merged.as_ref().is_ok_and(|(file, _)| self.guards_too_early(file, to.node));
+        let waits =
+            has_removed_groups || is_early || waiting.any(|it| it.needs == Needs::GroupStart);
         to.node.handle(Input::WaitsForGroup(waits), to.now);
         match merged {
             Ok((file, waiting)) if is_withheld => {
@@ -131,6 +134,13 @@ impl Agreement {
                 withheld.needs_stop = true;
                 to.node.propose(withheld);
                 waiting.into_iter().filter(|waiting| waiting.needs < Needs::Agreement).collect()
+            }
+            Ok((file, waiting)) if is_early => {
+                // It is offered when the file is taken up again, after the stop.
+                to.node.propose(self.in_force.compare(&file));
+                let agreed =
+                    |part: Waiting| Waiting { needs: part.needs.min(Needs::Agreement), ..part };
+                waiting.into_iter().map(agreed).collect()
             }
             Ok((file, waiting)) => self.propose(file, waiting, to),
             Err(whole_file) => vec![whole_file],
@@ -167,6 +177,18 @@ impl Agreement {
         let needed = self.with_stop_time(&file.agreed, node);
         let group = needed.outlasting(self.in_force.compare(file).terms.restarted);
         group.filter(|_| file.digest() != self.in_force.digest()).map(str::to_owned)
+    }
+
+    /// Returns whether a file guards a further service, while one that has lost `everywhere` may
+    /// still run here. Whatever their names are, the holder could start a second instance of it.
+    fn guards_too_early(&self, file: &Known, node: &Node<impl Driven>) -> bool {
+        let groups = self.in_force.numbered.settings.groups.iter();
+        let wanted = groups.flat_map(|group| {
+            group.everywhere.iter().map(|service| everywhere_fingerprint(service, &group.name))
+        });
+        let mut running = node.groups().flat_map(|(_, group)| group.everywhere().programs());
+        moves::guards_more(&self.in_force.agreed, &file.agreed)
+            && running.any(|program| wanted.clone().all(|other| other != program))
     }
 
     fn with_stop_time(&self, wanted: &Config, node: &Node<impl Driven>) -> WithStopTime {

@@ -59,6 +59,15 @@ pub fn restarted_groups(in_force: &Config, next: &Config) -> GroupSet {
         .collect()
 }
 
+/// Returns whether `next` guards a service that is not guarded `in_force`.
+pub fn guards_more(in_force: &Config, next: &Config) -> bool {
+    let is_guarded = |group: &Group| group.guard != Guard::Address;
+    all_services(next).filter(|(group, _)| is_guarded(group)).any(|(group, service)| {
+        find(in_force, group, service).is_none()
+            || !in_force.groups.iter().any(|old| old.name == group.name && is_guarded(old))
+    })
+}
+
 /// Returns the services that their groups have in `these` settings and not in `those`.
 pub(super) fn only_in<'s>(these: &'s Config, those: &Config) -> Vec<(&'s Group, &'s Service)> {
     all_services(these).filter(|(group, it)| find(those, group, it).is_none()).collect()
