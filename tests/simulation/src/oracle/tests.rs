@@ -31,8 +31,9 @@ impl Story {
     fn new(setup: &Setup) -> Self {
         let hosts = (0..setup.nodes).chain((0..setup.witnesses).map(|it| 16 + it)).collect();
         let promise = setup.promise_ms * MS;
+        // The frame that opens the sessions is none that looks for a silent witness.
         let mut story =
-            Self { oracle: Oracle::new(setup), at: 1000 * MS, number: 0, hosts, promise };
+            Self { oracle: Oracle::new(setup), at: 1000 * MS, number: 1, hosts, promise };
         for host in story.hosts.clone() {
             story.start(host, boot(host));
         }
@@ -295,7 +296,7 @@ fn who_is_heard_is_not_lost() {
     let lost = |silent: Micros| {
         let mut story = Story::fast();
         let condition = Condition::Lost(BootId::new(boot(1)));
-        story.pass(15).pass_but(silent, &[1]).see(Seen::Peer { host: 0, peer: 1, condition });
+        story.pass_but(silent, &[1]).see(Seen::Peer { host: 0, peer: 1, condition });
         story
     };
     lost(22).end(&[]);

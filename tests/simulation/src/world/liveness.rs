@@ -8,7 +8,7 @@ use lifesign_node::alert::Alert;
 use lifesign_node::outlook;
 use lifesign_node::reset_line::Status;
 
-use super::file::server_named;
+use super::file::{GroupFile, server_named};
 use super::host::Host;
 use super::{DONGLE, Daemon, Micros, Mishap, World};
 use crate::oracle::Rule;
@@ -78,6 +78,32 @@ impl World {
         })
     }
 
+    /// Returns whether a group has to wait on a server, however fit that is.
+    fn is_barred(&self, number: u8, node: &Daemon, id: GroupId, written: &GroupFile) -> bool {
+        let engine = node.engine();
+        // Only another node can tell it the active configuration.
+        let is_untaught = engine.obstacle(id) == Some(Obstacle::Outdated)
+            && self
+                .daemons()
+                .map(Daemon::engine)
+                .all(|other| other.is_leaving() || other.obstacle(id) == Some(Obstacle::Outdated));
+        let is_outranked = written.services.iter().any(|service| service.replication.is_some())
+            && self.has_doubted_replica();
+        is_outranked
+            || is_untaught
+            || self.cannot_fence(number, node, id)
+            || matches!(
+                engine.obstacle(id),
+                Some(
+                    Obstacle::Disabled
+                        | Obstacle::Leaving
+                        | Obstacle::Stale
+                        | Obstacle::Apart(_)
+                        | Obstacle::Unreserved(_)
+                )
+            )
+    }
+
     fn could_serve(&self, number: u8, group: u8) -> bool {
         let Some((host, node)) = self.hosts.get(number).zip(self.daemon(number)) else {
             return false;
@@ -104,28 +130,7 @@ impl World {
         };
         let lacks_leader =
             matches!(engine.obstacle(id), Some(Obstacle::With(it)) if !is_better_for_leader(it));
-        // Only another node can tell it the active configuration.
-        let is_untaught = engine.obstacle(id) == Some(Obstacle::Outdated)
-            && self
-                .daemons()
-                .map(Daemon::engine)
-                .all(|other| other.is_leaving() || other.obstacle(id) == Some(Obstacle::Outdated));
-        let is_outranked = written.services.iter().any(|service| service.replication.is_some())
-            && self.has_doubted_replica();
-        let is_barred = lacks_leader
-            || is_outranked
-            || is_untaught
-            || self.cannot_fence(number, node, id)
-            || matches!(
-                engine.obstacle(id),
-                Some(
-                    Obstacle::Disabled
-                        | Obstacle::Leaving
-                        | Obstacle::Stale
-                        | Obstacle::Apart(_)
-                        | Obstacle::Unreserved(_)
-                )
-            );
+        let is_barred = lacks_leader || self.is_barred(number, node, id, written);
         let is_worked_on = holder_of(id).is_some_and(|holder| {
             let is_exclusive = written.guard != Guard::Address && self.is_connected(holder, group);
             engine.maintenance_end(id).is_some()
