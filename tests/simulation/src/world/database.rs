@@ -193,10 +193,11 @@ impl World {
         is_promoted
     }
 
-    /// Returns whether a replica may have missed two changes. By `replicas.md` it is compared with
+    /// Returns whether a replica has missed two changes. By `replicas.md` it is compared with
     /// all others then. If it is ahead, only the operator promotes it.
     pub(super) fn has_doubted_replica(&self) -> bool {
-        self.is_edited && self.servers().any(Host::has_stamp_without_right)
+        let has_skipped = |host: &&Host| host.files.iter().any(|files| files.has_skipped);
+        self.servers().filter(has_skipped).any(Host::has_stamp_without_right)
     }
 
     /// Returns whether the last primary was removed or made remote. By `replicas.md`, the group

@@ -152,6 +152,15 @@ pub(super) struct Files {
     /// The file that was active last, and its number among them.
     pub(super) active: Arc<Text>,
     pub(super) epoch: u32,
+    /// Whether it has ever gone from one of them to a later one than the next.
+    pub(super) has_skipped: bool,
+}
+
+impl Files {
+    /// Returns those of a server that is installed with this file.
+    pub(super) fn new(own: Arc<Text>) -> Self {
+        Self { active: Arc::clone(&own), own, memory: Memory::Empty, epoch: 0, has_skipped: false }
+    }
 }
 
 /// What a host is told at each start, where that differs from the setup.
@@ -361,6 +370,7 @@ impl Host {
             *id = settings.group(&active.file.group_name(group));
         }
         if let Some(files) = &mut self.files {
+            files.has_skipped |= epoch > files.epoch + 1;
             (files.active, files.epoch) = (active, epoch);
         }
     }

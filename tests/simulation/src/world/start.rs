@@ -14,7 +14,6 @@ use lifesign_host::process::leftovers;
 use lifesign_host::process::sweeps::{Order, Sweeps};
 use lifesign_host::process::teardown::stops::Stops;
 use lifesign_host::process::watchdog::feeder::decisions;
-use lifesign_host::state::active_config::Memory;
 use lifesign_host::state::promises::{LongestPromise, LongestPromiseExt};
 use lifesign_node::engine::Unrecorded;
 use lifesign_node::first_sweep::Swept;
@@ -160,9 +159,7 @@ impl World {
             let number = self.hosts.at(place).number;
             if !(16..32).contains(&number) {
                 let own = self.first_file(number, self.setup.promise_ms);
-                let active = Arc::clone(&own);
-                self.hosts.at(place).files =
-                    Some(Files { own, memory: Memory::Empty, active, epoch: 0 });
+                self.hosts.at(place).files = Some(Files::new(own));
             }
         }
     }

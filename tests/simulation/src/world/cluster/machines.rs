@@ -70,7 +70,7 @@ impl Cluster {
 
     fn blank(&mut self, host: usize, file: usize) -> Backup {
         let own = self.text(file);
-        let files = Files { active: Arc::clone(&own), own, memory: Memory::Empty, epoch: 0 };
+        let files = Files::new(own);
         let disk = Disk { is_lost: true, ..Disk::default() };
         Backup { disk, files: (host < SERVERS).then_some(files), store: None, record: None }
     }
