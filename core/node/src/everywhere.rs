@@ -4,7 +4,8 @@
 //! failed, has changed or is no longer wanted is *condemned*, together with all above it. Groups
 //! that need a condemned service leave this node before it stops.
 //!
-//! A service is asked before its start, so one that has outlived a daemon is not interrupted.
+//! A service is asked before its start, so one that has outlived a daemon is not interrupted. One
+//! that has outlived a daemon and is not wanted any more is stopped before another starts.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -48,6 +49,23 @@ pub enum Trouble {
     Unmonitored,
     /// It was lately restarted.
     Restarted,
+    /// An earlier daemon has started it, it is not wanted any more, and its stop has failed.
+    Unstopped,
+}
+
+/// What may happen to such services now.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Allowed {
+    pub(crate) start: bool,
+    pub(crate) stop: bool,
+}
+
+/// A service that an earlier daemon has started, and that this one has not taken over.
+#[derive(Clone, Debug, Hash)]
+struct Inherited {
+    config: ServiceConfig,
+    /// What its stop has said, if that has failed. Another stop could hit its successor.
+    failure: Option<String>,
 }
 
 /// Those services of one group on this node.
@@ -56,6 +74,8 @@ pub struct Everywhere {
     wanted: Vec<ServiceConfig>,
     /// Those that may be running.
     stack: Vec<Service>,
+    /// In the order of their start.
+    inherited: Vec<Inherited>,
     /// The lowest one that has to stop.
     condemned: Option<usize>,
     /// Since when the highest one is being started or stopped.
@@ -75,15 +95,29 @@ impl Everywhere {
         self.stack.iter().find(|it| it.present.name == name).map(Service::state)
     }
 
-    /// Returns the programs that may be running.
-    pub fn programs(&self) -> impl Iterator<Item = Fingerprint> {
-        self.stack.iter().map(|service| service.present.program)
-    }
-
-    /// Returns whether a program is among them.
+    /// Returns whether a program may be running.
     #[must_use]
     pub fn has(&self, program: Fingerprint) -> bool {
-        self.programs().any(|other| other == program)
+        self.is_on_stack(program) || self.inherited.iter().any(|old| old.config.program == program)
+    }
+
+    fn is_on_stack(&self, program: Fingerprint) -> bool {
+        self.stack.iter().any(|service| service.present.program == program)
+    }
+
+    /// Takes in a service that an earlier daemon has started.
+    pub(crate) fn inherit(&mut self, config: ServiceConfig) {
+        // No group waits for it, even if its successor has its name.
+        let config = ServiceConfig { name: config.program, ..config };
+        self.inherited.push(Inherited { config, failure: None });
+    }
+
+    /// Returns the inherited service that has to stop next.
+    fn unwanted(&self) -> Option<ServiceConfig> {
+        let untried = self.inherited.iter().filter(|old| old.failure.is_none());
+        untried
+            .map(|old| old.config)
+            .rfind(|old| self.wanted.iter().all(|new| new.program != old.program))
     }
 
     /// Has these services run from now on.
@@ -141,8 +175,8 @@ impl Everywhere {
         (self.failure.is_some() || self.condemned().any(|it| it == name)).then_some(false)
     }
 
-    /// Begins the commands that are due. Nothing stops unless it `may_stop`.
-    pub(crate) fn tend(&mut self, group: GroupId, may_stop: bool, out: &mut Effects, now: Instant) {
+    /// Begins the commands that are due, as far as it `may`.
+    pub(crate) fn tend(&mut self, group: GroupId, may: Allowed, out: &mut Effects, now: Instant) {
         for pause in [&mut self.next_start, &mut self.next_stop] {
             pause.take_if(|end| now.has_reached(*end));
         }
@@ -160,11 +194,17 @@ impl Everywhere {
         if self.changing.is_some() {
             return;
         }
+        if let Some(old) = self.unwanted().filter(|old| !self.is_on_stack(old.program)) {
+            self.stack.push(Service::new(old));
+            self.condemn(kept);
+        }
+        let may_start = may.start && self.next_start.is_none();
         if self.condemned.is_some() {
-            if may_stop && self.next_stop.is_none() {
+            if may.stop && self.next_stop.is_none() {
                 self.run(group, Action::Stop, out, now);
             }
-        } else if let Some(next) = self.wanted.get(kept).filter(|_| self.next_start.is_none()) {
+        } else if let Some(next) = self.wanted.get(kept).filter(|_| may_start) {
+            self.inherited.retain(|old| old.config.program != next.program);
             self.stack.push(Service::new(*next));
             self.run(group, if next.has_monitor { Action::Look } else { Action::Start }, out, now);
         }
@@ -191,10 +231,14 @@ impl Everywhere {
     ) {
         let Some(service) = self.stack.last_mut() else { return };
         let judged = service.handle_ended(action, outcome, said, now);
+        let is_inherited = self.inherited.iter().any(|old| old.config.program == program);
         match (action, judged == Judged::Good) {
             (Action::Look, false) => return self.run(group, Action::Start, out, now),
             (Action::Stop, true) if service.present.probes.is_verified => {
                 return self.run(group, Action::Verify, out, now);
+            }
+            (Action::Stop | Action::Verify, _) if is_inherited => {
+                return self.end_inherited(program, judged);
             }
             (Action::Stop | Action::Verify, true) => {
                 self.stack.pop();
@@ -217,6 +261,21 @@ impl Everywhere {
             self.failure = Some((program, action, said.unwrap_or_default()));
         }
         self.changing = None;
+    }
+
+    /// Takes an inherited service off the stack. One that has not stopped holds up no other.
+    fn end_inherited(&mut self, program: Fingerprint, judged: Judged) {
+        self.stack.pop();
+        self.condemned.take_if(|at| *at >= self.stack.len());
+        self.changing = None;
+        let failure = match judged {
+            Judged::Good => return self.inherited.retain(|old| old.config.program != program),
+            Judged::Failed(said) => said.unwrap_or_default(),
+            _ => String::new(),
+        };
+        if let Some(old) = self.inherited.iter_mut().find(|old| old.config.program == program) {
+            old.failure = Some(failure);
+        }
     }
 
     /// Takes in the answer of a monitor. A restart counts for `window`; without one, a dead service
@@ -255,8 +314,9 @@ impl Everywhere {
     }
 
     /// Returns whether all have stopped, or one of them does not.
-    pub(crate) const fn has_ended(&self) -> bool {
-        self.stack.is_empty() || (self.wanted.is_empty() && self.next_stop.is_some())
+    pub(crate) fn has_ended(&self) -> bool {
+        (self.stack.is_empty() && self.unwanted().is_none())
+            || (self.wanted.is_empty() && self.next_stop.is_some())
     }
 
     /// Returns what is wrong with which program, and what that has said.
@@ -272,6 +332,9 @@ impl Everywhere {
             }));
             all.extend(service.is_unmonitored().then_some((program, Trouble::Unmonitored, "")));
         }
+        all.extend(self.inherited.iter().filter_map(|old| {
+            Some((old.config.program, Trouble::Unstopped, old.failure.as_deref()?))
+        }));
         let wanted = self.wanted.iter().map(|it| it.program);
         let restarted = wanted.filter(|program| self.restarts.iter().any(|it| it.0 == *program));
         all.extend(restarted.map(|program| (program, Trouble::Restarted, "")));

@@ -12,6 +12,8 @@ use alloc::string::String;
 
 use lifesign_core::change::Digest;
 use lifesign_core::engine::{Terms, Wish};
+use lifesign_core::node::NodeSet;
+use lifesign_core::time::Instant;
 
 use crate::apply::FileId;
 
@@ -33,6 +35,25 @@ pub struct File {
     pub id: FileId,
     /// What the engine has to know besides.
     pub terms: Terms,
+    /// Whether it guards a service that an absent node may run as one with `everywhere`.
+    pub(crate) needs_all_nodes: bool,
+}
+
+impl File {
+    /// Says whether no node may be left out of the change.
+    #[cfg(feature = "__internal")]
+    pub const fn set_needs_all_nodes(&mut self, needs_all_nodes: bool) {
+        self.needs_all_nodes = needs_all_nodes;
+    }
+
+    /// Returns a `wish` for this file that excuses nobody whom it needs.
+    pub(crate) fn limit(&self, wish: Wish) -> Wish {
+        if self.needs_all_nodes && wish != Wish::Consent {
+            Wish::Without(NodeSet::EMPTY)
+        } else {
+            wish
+        }
+    }
 }
 
 /// What becomes of a file that was read.
@@ -98,6 +119,10 @@ pub(crate) struct Reload {
     pub(crate) wish: Option<Wish>,
     /// Whether the disk may lack the text of the configuration in force.
     pub(crate) lacks_text: bool,
+    /// The nodes that its file needs and that were absent at the last look.
+    pub(crate) lacking: NodeSet,
+    /// Since when it doubts whether a change goes on to which it no longer consents.
+    pub(crate) withdrawn: Option<Instant>,
 }
 
 impl Reload {

@@ -24,7 +24,11 @@ impl<E: Driven> Node<E> {
         let is_possible = !file.is_renamed
             && self.engine.member().can_change(self.now)
             && !(is_running && file.needs_stop);
-        self.reload.own = file;
+        let before = core::mem::replace(&mut self.reload.own, file);
+        if before.needs_all_nodes && ![file.digest, self.reload.running].contains(&before.digest) {
+            self.withdraw_consent();
+        }
+        self.reload.lacking = self.lacking_for(file);
         let is_applied = !self.reload.is_reading() && core::mem::take(&mut self.reload.is_applied);
         if is_other && !is_possible {
             // The file before it is not wanted any more.
@@ -72,6 +76,7 @@ impl<E: Driven> Node<E> {
         }
         self.turn.has_events = true;
         let wish = self.reload.wish.take().unwrap_or_else(|| self.engine.present_wish());
+        let wish = file.limit(wish);
         let result =
             self.engine.handle_proposal(names, candidate, (file.terms, wish), epoch, self.now);
         self.reload.offered = result.is_ok().then_some(file);
@@ -81,6 +86,16 @@ impl<E: Driven> Node<E> {
             self.save_texts();
         }
         result.map(|()| true)
+    }
+
+    /// Returns the absent nodes without which a file does not come into force.
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
+    #[must_use]
+    pub fn lacking_for(&self, file: File) -> NodeSet {
+        if !file.needs_all_nodes {
+            return NodeSet::EMPTY;
+        }
+        self.engine.silent_members().intersection(self.engine.config().quorum.nodes())
     }
 
     /// Returns what would keep a file from coming into force if all living servers had read it.
@@ -187,6 +202,7 @@ impl<E: Driven> Node<E> {
     /// Goes on with the configuration on which the servers have agreed, if this one has it.
     pub(super) fn handle_agreed(&mut self, version: Version) {
         self.reload.running = self.engine.config().digest;
+        self.reload.withdrawn = self.reload.withdrawn.map(|_| self.now);
         let is_known = self.engine.settings_in_force().1;
         self.reload.lacks_text |= !is_known;
         let is_it = |file: &mut File| is_known && file.digest.to_le_bytes() == version.digest;
@@ -228,6 +244,10 @@ impl<E: Driven> Node<E> {
 
     /// Notes what alerts on the agreement rest on.
     pub(super) fn review_agreement(&mut self) {
+        let lacking = self.lacking_for(self.reload.own);
+        if core::mem::replace(&mut self.reload.lacking, lacking) != lacking {
+            self.out.push(Effect::TakeUp { is_new: false });
+        }
         let is_other = !self.engine.with_other_witness().is_empty();
         self.other_witness = self.other_witness.or(Some(self.now)).filter(|_| is_other);
         self.reload.lacks_text = !self.engine.settings_in_force().1

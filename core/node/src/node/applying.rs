@@ -143,7 +143,7 @@ impl<E: Driven> Node<E> {
 
     fn set_wish(&mut self, wish: Wish) {
         self.reload.wish = None;
-        self.call(Call::Wish(wish));
+        self.call(Call::Wish(self.reload.own.limit(wish)));
     }
 
     fn applying(&mut self) -> (&mut Applying, Here<'_>, &mut Effects) {

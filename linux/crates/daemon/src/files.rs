@@ -9,7 +9,7 @@ use lifesign_control::report::{
 use lifesign_core::engine::{ChangeObstacle, Wish};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
-use lifesign_host::agreement::Loaded;
+use lifesign_host::agreement::{Loaded, Obstacle};
 use lifesign_host::config::Config;
 use lifesign_host::config::change::{Needs, Waiting};
 use lifesign_net::config_transfer::{FileId, id_of};
@@ -29,6 +29,8 @@ pub(super) struct Reload {
     pub(super) newer: Option<Box<Loaded>>,
     /// What is not in force.
     pub(super) waiting: Vec<Waiting>,
+    /// Why this node does not consent to the file yet.
+    pub(super) obstacle: Option<Obstacle>,
     /// Whether the file cannot follow the active configuration, not even after a stop.
     pub(super) is_unfit: bool,
     /// Its witnesses are not looked up again before.
@@ -45,6 +47,7 @@ impl Reload {
             file: Box::new(file),
             newer: None,
             waiting: Vec::new(),
+            obstacle: None,
             is_unfit: false,
             next_lookup: Instant::ZERO,
             changed: None,
@@ -81,10 +84,11 @@ impl Reload {
             }
             _ => needs.to_string(),
         };
+        let own = self.obstacle.as_ref().filter(|_| needs == Needs::Agreement);
         Some(PendingReport {
             file: self.options.file.display().to_string(),
             settings: self.waiting.iter().map(setting).collect(),
-            remedy,
+            remedy: own.map_or(remedy, |obstacle| obstacle.remedy(&node.settings)),
         })
     }
 }

@@ -8,7 +8,7 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_host::process::executor::backlog::{Backlog, Urgency, Waiting};
 use lifesign_host::process::executor::message::{Outcome, Reply, Request, Run};
 use lifesign_host::process::executor::{self, Executor, ExecutorExt, SubmitError};
-use lifesign_host::state::started::{Record, Started};
+use lifesign_host::state::started::{Instance, InstanceId, Record, Started};
 use lifesign_node::config::Fingerprint;
 use lifesign_node::effect::{self, JobId, Save};
 use lifesign_node::everywhere;
@@ -37,6 +37,8 @@ pub(super) enum Job {
     FirstSweep(usize),
     /// Record what may run of a group.
     Record(GroupId),
+    /// Record whether a service with `everywhere` may run.
+    RecordInstance(InstanceId),
     /// Save something for the node.
     Save(Save),
     /// Save that promises are shorter than before.
@@ -224,6 +226,17 @@ impl Jobs {
     ) -> Result<(), SubmitError> {
         let order = Order::Record(record.clone(), id.index(), Box::new(started.clone()));
         self.submit_work(Job::Record(id), Work::Order(order.to_bytes()))
+    }
+
+    /// Has it do the same for a service with `everywhere`.
+    pub(super) fn submit_instance(
+        &mut self,
+        record: &Record,
+        id: InstanceId,
+        instance: Option<&Instance>,
+    ) -> Result<(), SubmitError> {
+        let order = Order::RecordInstance(record.clone(), id, instance.cloned().map(Box::new));
+        self.submit_work(Job::RecordInstance(id), Work::Order(order.to_bytes()))
     }
 
     /// Returns a job that has ended, and how. A reply that has come in parts is whole.

@@ -42,7 +42,9 @@ impl Daemon {
         };
         self.save_history();
         self.await_jobs(LAST_DELIVERIES, |daemon| {
-            daemon.jobs.find(is_record).is_none() && daemon.groups.started.are_saved()
+            daemon.jobs.find(is_record).is_none()
+                && daemon.groups.started.are_saved()
+                && daemon.node.everywhere.started.are_saved()
         });
         let now = clock::now();
         self.tell_watchers(now);

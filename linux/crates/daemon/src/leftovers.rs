@@ -9,7 +9,7 @@ use lifesign_host::config::Config;
 use lifesign_host::process::executor::Executor;
 use lifesign_host::process::leftovers::{self, Leftover};
 use lifesign_host::process::teardown::{self, stops::Unstopped};
-use lifesign_host::state::started::{Found, Record, RecordError, Signpost};
+use lifesign_host::state::started::{Found, Instances, Record, RecordError, Signpost};
 use lifesign_os::log::{Level, Logger};
 use lifesign_os::service_manager::Notifier;
 
@@ -41,17 +41,27 @@ pub(super) struct Tools<'a> {
     pub(super) manager: Option<&'a mut Notifier>,
 }
 
-/// Stops all that the `record` has, also where it was before.
+/// What is still recorded after the stops.
+pub(super) struct Left {
+    pub(super) services: Vec<Leftover>,
+    /// The node takes these over, or stops them.
+    pub(super) instances: Instances,
+}
+
+/// Stops the groups that the `record` has, also where it was before.
 pub(super) fn stop(
     record: &Record,
     (settings, me): (&Config, NodeId),
     mut tools: Tools<'_>,
-) -> Result<Vec<Leftover>, Unproved> {
+) -> Result<Left, Unproved> {
     let signpost = Signpost::new(&settings.state_dir, &settings.name_of(me));
-    let mut left = Vec::new();
-    for record in signpost.former(record).iter().chain([record]) {
-        left.extend(stop_recorded(record, (settings, me), &mut tools)?);
+    let mut services = Vec::new();
+    if let Some(former) = signpost.former(record) {
+        services = stop_recorded(&former, (settings, me), &mut tools)?.services;
+        record.take_instances_of(&former).map_err(Unproved::Unread)?;
     }
+    let mut left = stop_recorded(record, (settings, me), &mut tools)?;
+    left.services.extend(services);
     signpost.point_to(record);
     Ok(left)
 }
@@ -60,8 +70,8 @@ fn stop_recorded(
     record: &Record,
     (settings, me): (&Config, NodeId),
     Tools { executor, logger, manager }: &mut Tools<'_>,
-) -> Result<Vec<Leftover>, Unproved> {
-    let Found { groups, error, had_earlier_boot } = record.load();
+) -> Result<Left, Unproved> {
+    let Found { groups, instances, error, had_earlier_boot } = record.load();
     if had_earlier_boot {
         logger.write(Level::Info, format_args!("dropped the started services of an earlier boot"));
     }
@@ -82,9 +92,8 @@ fn stop_recorded(
     for service in unstopped.iter().filter(|service| !service.group.terms.is_guarded) {
         logger.write(Level::Warning, format_args!("could not stop {}", name(service)));
     }
-    let left = leftovers::judge(&unstopped, settings).map_err(|guarded| Unproved::Unstopped {
-        service: name(guarded),
-        file: record.path(guarded.index),
+    let services = leftovers::judge(&unstopped, settings).map_err(|guarded| {
+        Unproved::Unstopped { service: name(guarded), file: record.path(guarded.index) }
     })?;
-    error.map(Unproved::Unread).map_or(Ok(left), Err)
+    error.map(Unproved::Unread).map_or(Ok(Left { services, instances }), Err)
 }

@@ -66,6 +66,10 @@ pub(super) fn work(order: &[u8]) -> Vec<u8> {
         Ok(Order::Record(record, group, started)) => {
             return written(&record.save(group, &started).map_err(|error| error.to_string()));
         }
+        Ok(Order::RecordInstance(record, id, instance)) => {
+            let saved = record.save_instance(id, instance.as_deref());
+            return written(&saved.map_err(|error| error.to_string()));
+        }
         Ok(Order::Keys(order)) => return written(&order.read()),
         Ok(Order::Install(path, text)) => return written(&install(&path, text.as_bytes())),
         Ok(Order::Restore(path, file)) => return written(&restore(&path, file)),

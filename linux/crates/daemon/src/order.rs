@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::witness_names::WitnessName;
 use lifesign_host::process::probe::Try;
-use lifesign_host::state::started::{Record, Started};
+use lifesign_host::state::started::{Instance, InstanceId, Record, Started};
 use lifesign_net::config_transfer::FileId;
 use lifesign_net::link::LinkSpec;
 use lifesign_node::config::Fingerprint;
@@ -53,6 +53,8 @@ pub(super) enum Order {
     Save(PathBuf, Vec<u8>),
     /// Record what may run of the group with this number.
     Record(Record, usize, Box<Started>),
+    /// The same for a service with `everywhere`.
+    RecordInstance(Record, InstanceId, Option<Box<Instance>>),
 }
 
 /// Why a file is loaded.

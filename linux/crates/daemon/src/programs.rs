@@ -1,6 +1,5 @@
 //! The programs that the node has run, and what has come of all jobs, handed to who asked for them.
 
-use lifesign_core::group::GroupId;
 use lifesign_host::config::health_check::Probe;
 use lifesign_host::process::agent::promotable::Task;
 use lifesign_host::process::agent::{Action, promotable};
@@ -27,16 +26,31 @@ impl Daemon {
         if start_of(job).is_some() {
             self.groups.save_records(&mut self.jobs, self.node.now);
         }
-        if may_run {
+        if !self.node.everywhere.admit(id, job, self.node.now) {
+            self.save_instances();
+        } else if may_run {
             self.submit_program(id, job);
         }
+    }
+
+    fn save_instances(&mut self) {
+        let (jobs, record) = (&mut self.jobs, &self.groups.record);
+        self.node
+            .everywhere
+            .started
+            .save(self.node.now, |id, instance| jobs.submit_instance(record, id, instance).is_ok());
     }
 
     /// Has what has changed recorded, and goes on with the starts that have waited for that.
     pub(super) fn tend_record(&mut self) {
         self.groups.save_records(&mut self.jobs, self.node.now);
-        while let Some(Released { id, job, refusal }) =
-            self.groups.started.poll_start(self.node.now)
+        self.save_instances();
+        let now = self.node.now;
+        while let Some(Released { id, job, refusal }) = self
+            .groups
+            .started
+            .poll_start(now)
+            .or_else(|| self.node.everywhere.started.poll_start(now))
         {
             let why = match refusal {
                 None => {
@@ -53,11 +67,16 @@ impl Daemon {
         }
     }
 
-    fn handle_recorded(&mut self, group: GroupId, reply: Reply) {
+    fn handle_recorded(&mut self, job: Job, reply: Reply) {
         let part = if let Reply::Worked { part, .. } = reply { part } else { Vec::new() };
         let result: Result<(), String> = read_reply(&part).flatten();
-        self.groups.started.handle_saved(group, result.err(), self.node.now);
-        let text = self.groups.started.failure().map(|said| {
+        let (groups, instances) = (&mut self.groups.started, &mut self.node.everywhere.started);
+        match job {
+            Job::Record(group) => groups.handle_saved(group, result.err(), self.node.now),
+            Job::RecordInstance(id) => instances.handle_saved(id, result.err(), self.node.now),
+            _ => {}
+        }
+        let text = groups.failure().or_else(|| instances.failure()).map(|said| {
             format!("started services cannot be recorded, so no guarded one starts: {said}")
         });
         self.node.set_alert(Alert::Unrecorded, text);
@@ -85,6 +104,7 @@ impl Daemon {
     fn end_job(&mut self, id: JobId, job: effect::Job, outcome: Outcome, said: Said) {
         wording::actions::tell_ended(job, (outcome, &said), &mut self.node);
         self.node.handle(Input::Ended(id, outcome, said));
+        self.node.everywhere.handle_ended(job, &self.node.core);
     }
 
     pub(super) fn cancel_program(&mut self, id: JobId) {
@@ -150,7 +170,7 @@ impl Daemon {
             (Job::SaveIncidents, Reply::Worked { part, .. }) => {
                 self.operators.incidents.handle_saved(read_reply(&part).flatten(), node);
             }
-            (Job::Record(group), reply) => self.handle_recorded(group, reply),
+            (Job::Record(_) | Job::RecordInstance(_), reply) => self.handle_recorded(job, reply),
             (Job::Progress(group), Reply::Worked { part, .. }) => {
                 node.journal.progress.handle_read(group, &part);
             }

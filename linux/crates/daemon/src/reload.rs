@@ -75,8 +75,11 @@ impl Daemon {
             Ok(known) => Ok(known),
             Err(unfit) => Err(Waiting { what: unfit.to_string(), needs: Needs::ClusterStop }),
         };
-        let (agreement, running) = self.agreeing();
-        self.reload.waiting = agreement.take_up_own(file, running);
+        let (node, promises) = (&mut *self.node.core, &mut self.disk.promises);
+        let (started, now) = (&self.node.everywhere.started, self.node.now);
+        self.reload.waiting =
+            self.agreement.take_up_own(file, started, Running { node, promises, now });
+        self.reload.obstacle.clone_from(&self.agreement.obstacle);
         self.adopt();
         if is_new {
             self.tell_taken_up();
@@ -163,8 +166,7 @@ impl Daemon {
         let (node, has_file) = (&mut self.node, self.reload.options.text.is_none());
         let config =
             node_config::config(&node.settings, node.id, has_file, node.quorum_disk.path());
-        let may_run = |program| node.core.groups().any(|it| it.1.everywhere().has(program));
-        node.everywhere.configure(&node.settings, may_run);
+        node.everywhere.configure(&node.settings);
         node.handle(Input::Config(config));
         self.name_tests();
     }

@@ -157,7 +157,8 @@ fn prepare(
     let quorum_disk = QuorumDisk::start([&file, &outset.in_force.file])?;
     let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());
     notifier.iter_mut().for_each(|it| _ = it.extend(first_sweep::longest(&settings)));
-    let swept = first_sweep::sweep((&settings, &own, me), disk.reserved, &left, &mut jobs, logger);
+    let swept =
+        first_sweep::sweep((&settings, &own, me), disk.reserved, &left.services, &mut jobs, logger);
     let mut start = with_saved(Start::new(swept.map_err(refused)?), &disk, &outset);
     start.watchdog = watchdog.open(&settings, me);
     let now = clock::now();
@@ -171,6 +172,8 @@ fn prepare(
         engine
     });
     let mut node = run_node((settings, me), core, witness_keys, quorum_disk, executor.logger, now);
+    node.everywhere = Everywhere::new(&node.settings, left.instances, &mut node.core);
+    outset.tell_consent(&mut node.core);
     let mut daemon = Daemon {
         jobs,
         disk,
@@ -231,12 +234,10 @@ fn run_node(
 ) -> Node {
     let scheduling = enter_real_time(core.engine(), &logger);
     let journal = Journal::new(logger, settings.name_of(id), settings.cluster.clone());
-    let mut everywhere = Everywhere::default();
-    everywhere.configure(&settings, |_| false);
     Node {
         journal,
         settings,
-        everywhere,
+        everywhere: Everywhere::default(),
         id,
         core,
         witness_keys,

@@ -47,6 +47,10 @@ fn trouble(name: &str, trouble: Trouble, said: &str) -> String {
             )
         }
         Trouble::Failed(action) => format!("{name}: {action} {said}"),
+        Trouble::Unstopped => format!(
+            "{name} may still run by an earlier configuration: stop {said}; stop it by hand, and \
+             restart lifesign"
+        ),
         Trouble::Unanswered => format!("{name}: systemd does not answer: {said}"),
         Trouble::Degraded => format!("{name}: it runs, but is {said}"),
         Trouble::Unmonitored => {
@@ -65,6 +69,11 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         Kind::ServiceUnanswered(id, at) => trouble(&service(id, at), Trouble::Unanswered, said),
         Kind::ServiceUnmonitored(id, at) => trouble(&service(id, at), Trouble::Unmonitored, said),
         Kind::ServiceDegraded(id, at) => trouble(&service(id, at), Trouble::Degraded, said),
+        Kind::Everywhere(program, it @ Trouble::Unstopped) => format!(
+            "{}; if its stop can never succeed, remove {} first",
+            trouble(&node.everywhere.name(program), it, said),
+            node.everywhere.started.id(program)?.pattern(&node.settings).display()
+        ),
         Kind::Everywhere(program, it) => trouble(&node.everywhere.name(program), it, said),
         Kind::Stray(group, at) => format!("{STRAY}: {}", service(group, at)),
         Kind::RunsTwice(group, at) => format!("{} {RUNS_TWICE}", service(group, at)),

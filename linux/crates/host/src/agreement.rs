@@ -5,6 +5,7 @@
 //! their texts. Nothing here does I/O: the daemon reads, parses and saves.
 
 mod decisions;
+mod former_everywhere;
 mod loaded;
 mod numbered_config;
 mod startup_config;
@@ -18,6 +19,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 
 pub use self::decisions::{Running, Unrecoverable};
+pub use self::former_everywhere::Obstacle;
 pub use self::loaded::{Loaded, Users};
 pub use self::numbered_config::{Known, Unfit};
 pub use self::startup_config::{Outset, Unstartable};
@@ -71,6 +73,8 @@ pub struct Agreement {
     /// The digest that its file would have with a mark, and whether another server has given it
     /// one: under an earlier release, that may have had another witness or other services.
     marked: Option<(Digest, bool)>,
+    /// Why this node does not consent to its file yet.
+    pub obstacle: Option<Obstacle>,
 }
 
 impl Agreement {
@@ -78,7 +82,7 @@ impl Agreement {
     pub fn new(outset: Outset, name: &str, overshoot: Duration) -> Self {
         let Outset { me, in_force, texts: spare, .. } = outset;
         let name = name.to_owned();
-        Self { me, name, overshoot, in_force, read: None, spare, marked: None }
+        Self { me, name, overshoot, in_force, read: None, spare, marked: None, obstacle: None }
     }
 
     fn me(&self) -> (NodeId, &str) {

@@ -122,11 +122,7 @@ fn group(
     config.set_data(unguarded_service(group).is_some() || database.is_some());
     config.set_avoid(group.avoid);
     config.set_remote(group.remote);
-    let everywhere = group.everywhere.iter().map(|it| {
-        let mut config = service(it, &group.name);
-        config.program = everywhere_fingerprint(it, &group.name);
-        config
-    });
+    let everywhere = group.everywhere.iter().map(|it| everywhere_service(it, &group.name));
     config.set_everywhere(everywhere.collect());
     config
 }
@@ -163,6 +159,13 @@ fn service(service: &Service, group: &str) -> ServiceConfig {
     // systemd cancels a unit's start at its stop, and lifesign ends all that works for a replica.
     let is_known = service.convention == Convention::Systemd || service.built_in().is_some();
     config.set_delegating(!is_known && service.replica.is_none());
+    config
+}
+
+/// Returns what the node knows of a service of `group` that runs on every node.
+pub fn everywhere_service(written: &Service, group: &str) -> ServiceConfig {
+    let mut config = service(written, group);
+    config.program = everywhere_fingerprint(written, group);
     config
 }
 

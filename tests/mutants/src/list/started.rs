@@ -238,6 +238,78 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "old-instance-of-a-removed-group-runs-on",
+        "A change that removes a group stops its services on every node first.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: "own.groups.iter_mut().filter(",
+            replace: "own.groups.iter_mut().take(0).filter(",
+        }],
+    ),
+    caught(
+        "guarded-without-an-absent-node",
+        "A service of every node is not guarded while a node is absent.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/numbered_config.rs",
+            find: "other.digest() != self.digest() && moves::guards_former",
+            replace: "false && moves::guards_former",
+        }],
+    ),
+    caught(
+        "instances-forgotten-with-the-daemon",
+        "A daemon takes over what an earlier one has started on every node.",
+        &[Change {
+            file: "linux/crates/host/src/process/everywhere.rs",
+            find: "        for instance in recorded.values() {",
+            replace: "        let recorded: Instances = recorded.into_iter().take(0).collect();\nfor instance in recorded.values() {",
+        }],
+    ),
+    caught(
+        "failed-stop-ends-an-instance",
+        "Only a proved stop ends the record of a service of every node.",
+        &[Change {
+            file: "linux/crates/host/src/process/everywhere.rs",
+            find: "!group.everywhere().has(program))",
+            replace: "!group.everywhere().has(program) || true)",
+        }],
+    ),
+    caught(
+        "consent-withdrawn-by-a-reload",
+        "A node that has consented to a guard starts no instance by its own file.",
+        &[Change {
+            file: "core/node/src/node/agreement.rs",
+            find: "if before.needs_all_nodes &&",
+            replace: "if false && before.needs_all_nodes &&",
+        }],
+    ),
+    caught(
+        "consent-forgotten-with-the-daemon",
+        "Nor does it after a restart.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/startup_config.rs",
+            find: "is_among(offered,",
+            replace: "is_among(offered.take(0),",
+        }],
+    ),
+    caught(
+        "guarded-without-a-node-that-has-died",
+        "A wish excuses no node that a change needs.",
+        &[Change {
+            file: "core/node/src/reload.rs",
+            find: "if self.needs_all_nodes &&",
+            replace: "if false && self.needs_all_nodes &&",
+        }],
+    ),
+    caught(
+        "guarded-takes-a-program-of-every-node",
+        "A guarded service does not take, under its old name, a program of every node.",
+        &[Change {
+            file: "linux/crates/host/src/config/change/moves.rs",
+            find: "&& runs_everywhere(in_force, service);",
+            replace: "&& false;",
+        }],
+    ),
+    caught(
         "watchdog-only-from-the-start",
         "A group that comes to need the watchdog gets it.",
         &[Change {
@@ -305,8 +377,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A node without state starts nothing on every node before it knows the active settings.",
         &[Change {
             file: "core/node/src/node/everywhere.rs",
-            find: ".filter(|_| !waits)",
-            replace: "",
+            find: "start: !waits &&",
+            replace: "start: (waits || !waits) &&",
         }],
     ),
     caught(

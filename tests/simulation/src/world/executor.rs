@@ -6,7 +6,7 @@ use lifesign_host::process::executor::ending::Ending;
 use lifesign_host::process::executor::message::{Outcome, Run};
 use lifesign_host::process::executor::table::{Attempt, Owner, Table};
 use lifesign_host::process::teardown::stops::{Order, Stops};
-use lifesign_host::state::started::Started;
+use lifesign_host::state::started::{Instance, InstanceId, Started};
 use lifesign_node::effect::Job;
 use lifesign_node::input::Input;
 
@@ -27,6 +27,7 @@ pub(super) enum Request {
     Cancel { id: u32 },
     CancelAll,
     Record(GroupId, Box<Started>),
+    RecordInstance(InstanceId, Option<Box<Instance>>),
 }
 
 /// What a daemon or a supervisor reads from its other processes.
@@ -38,6 +39,7 @@ pub(super) enum Reply {
         output: String,
     },
     Recorded(GroupId),
+    RecordedInstance(InstanceId),
     /// The feeder has carried out so many orders.
     Watchdog {
         orders: u32,
@@ -151,6 +153,12 @@ impl World {
             Request::Record(group, started) => {
                 self.hosts.at(place).record[group.index()] = *started;
                 self.reply(place, client, Reply::Recorded(group));
+            }
+            Request::RecordInstance(id, instance) => {
+                let instances = &mut self.hosts.at(place).instances;
+                instances.remove(&id);
+                instances.extend(instance.map(|instance| (id, *instance)));
+                self.reply(place, client, Reply::RecordedInstance(id));
             }
         }
     }

@@ -12,7 +12,7 @@ use lifesign_core::promise::Promise;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::Config;
 use lifesign_host::state::active_config::Memory;
-use lifesign_host::state::started::Started;
+use lifesign_host::state::started::{Instances, Started};
 use lifesign_node::stamp::Stamp as DataStamp;
 
 use super::Micros;
@@ -221,6 +221,8 @@ pub(super) struct Host {
     pub(super) programs: [Program; PROGRAMS],
     /// The services that its daemons have recorded as started in this boot.
     pub(super) record: Vec<Started>,
+    /// Those with `everywhere`.
+    pub(super) instances: Instances,
     pub(super) tasks: Vec<Task>,
     pub(super) executor: Option<Executor>,
     pub(super) supervisor: Option<Supervisor>,
@@ -288,6 +290,7 @@ impl Host {
             files: None,
             programs: Default::default(),
             record: vec![Started::default(); MAX_GROUPS],
+            instances: Instances::new(),
             tasks: Vec::new(),
             executor: None,
             supervisor: None,

@@ -46,10 +46,11 @@ impl World {
     ) {
         let may_run = process.started.admit(id, job, &process.settings, now);
         self.tell_supervisor(place, process);
-        if start_of(job).is_some() {
+        let is_admitted = process.everywhere.admit(id, job, now);
+        if start_of(job).is_some() || !is_admitted {
             self.save_records(place, process, now);
         }
-        if may_run {
+        if may_run && is_admitted {
             self.submit(place, process, id, job, now);
         }
     }
@@ -123,8 +124,12 @@ impl World {
                     let (outcome, said) =
                         commands::judge(job, (&outcome, &output), &process.here());
                     process.node.handle(Input::Ended(id, outcome, said), now);
+                    process.everywhere.handle_ended(job, &process.node);
                 }
                 Reply::Recorded(group) => process.started.handle_saved(group, None, now),
+                Reply::RecordedInstance(id) => {
+                    process.everywhere.started.handle_saved(id, None, now)
+                }
                 Reply::Watchdog { orders, is_counting } => {
                     let device = process.keeper.device(orders, is_counting);
                     process.node.handle(Input::Watchdog(device), now);
@@ -133,7 +138,9 @@ impl World {
             }
         }
         self.save_records(place, process, now);
-        while let Some(Released { id, job, refusal }) = process.started.poll_start(now) {
+        while let Some(Released { id, job, refusal }) =
+            process.started.poll_start(now).or_else(|| process.everywhere.started.poll_start(now))
+        {
             match refusal {
                 Some(_) => process.end_job(id, Outcome::Missing, now),
                 None => self.submit(place, process, id, job, now),
@@ -167,6 +174,10 @@ impl World {
     pub(super) fn save_records(&mut self, place: usize, process: &mut Process, now: Instant) {
         process.started.save(now, |id, started| {
             self.request(place, Client::Daemon, Request::Record(id, Box::new(started.clone())))
+        });
+        process.everywhere.started.save(now, |id, instance| {
+            let request = Request::RecordInstance(id, instance.cloned().map(Box::new));
+            self.request(place, Client::Daemon, request)
         });
     }
 }

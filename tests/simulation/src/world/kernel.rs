@@ -134,6 +134,7 @@ impl World {
         self.release_all(place);
         self.end_programs(place, None);
         self.hosts.at(place).record.fill(Started::default());
+        self.hosts.at(place).instances.clear();
         self.hosts.at(place).database.is_hung = false;
         self.disarm(place);
     }

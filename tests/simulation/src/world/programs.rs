@@ -2,7 +2,6 @@
 //! its commands alone: it outlives lifesign, and no file says whether it runs.
 
 use std::fmt;
-use std::sync::Arc;
 
 use lifesign_core::node::BootId;
 use lifesign_host::process::executor::message::Run;
@@ -12,7 +11,7 @@ use lifesign_node::service::Action;
 
 use super::database::About;
 use super::file::server_named;
-use super::host::{Host, Hosts};
+use super::host::{Files, Hosts};
 use super::queue::Happening;
 use super::storage::Registration;
 use super::{GROUPS, Micros, Mishap, World};
@@ -464,14 +463,23 @@ impl World {
         self.show(place, id.group());
     }
 
+    /// Returns whether a server must not start a program that runs elsewhere. A node that has missed
+    /// the change is no excuse if it ran the program with `everywhere`.
+    fn is_guarded(&self, number: u8, id: ProgramId) -> bool {
+        let Some(own) = self.hosts.get(number).and_then(|host| host.files.as_ref()) else {
+            return false;
+        };
+        let excuses = |other: &Files| {
+            let file = &other.active.file;
+            file.exposes(id) && (other.epoch >= own.epoch || file.group_with(id).is_some())
+        };
+        own.active.file.guards(id) && !self.members().flat_map(|host| &host.files).any(excuses)
+    }
+
     fn tell_service(&mut self, host: u8, id: ProgramId, runs: bool) {
         if Hosts::is_own(host) {
-            let active =
-                |server: &Host| server.files.as_ref().map(|files| Arc::clone(&files.active));
             // A storage fence leaves it running, without the disk.
-            let is_guarded = self.setup.storage_fence.is_none()
-                && self.hosts.get(host).and_then(active).is_some_and(|text| text.file.guards(id))
-                && self.members().filter_map(active).all(|text| !text.file.exposes(id));
+            let is_guarded = self.setup.storage_fence.is_none() && self.is_guarded(host, id);
             self.note(format!("{id} on {host} runs: {runs}"));
             self.see(Seen::Service { host, group: id.group(), program: id.0, runs, is_guarded });
         }

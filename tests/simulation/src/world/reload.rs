@@ -145,7 +145,7 @@ impl World {
             false => file,
         };
         let running = Running { node: &mut process.node, promises: &mut reload.promises, now };
-        let waiting = reload.agreement.take_up_own(file, running);
+        let waiting = reload.agreement.take_up_own(file, &process.everywhere.started, running);
         reload.agreement.read.iter().for_each(|read| self.reveal(place, read));
         reload.is_waiting = !waiting.is_empty();
         if reload.is_waiting {
@@ -290,9 +290,7 @@ impl World {
             changed.iter().for_each(|(id, _)| process.started.take_up(*id, &settings));
             self.tell_supervisor(place, process);
             self.release_moved(place, &settings);
-            let may_run =
-                |program| process.node.groups().any(|(_, group)| group.everywhere().has(program));
-            process.everywhere.configure(&settings, may_run);
+            process.everywhere.configure(&settings);
             let number = self.hosts.at(place).number;
             process.node.handle(Input::Config(self.node_config(number, &settings, me)), now);
             self.open_links(place, process);

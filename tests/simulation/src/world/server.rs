@@ -12,6 +12,7 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::Config;
 use lifesign_host::process::everywhere::Everywhere;
 use lifesign_host::process::started_services::StartedServices;
+use lifesign_host::state::started::Instances;
 use lifesign_node::effect::{Effect, Exit, News, Note};
 use lifesign_node::engine::Unrecorded;
 use lifesign_node::input::Input;
@@ -74,9 +75,8 @@ pub(super) struct Process {
 }
 
 impl Process {
-    pub(super) fn new(node: Daemon, settings: Arc<Config>) -> Self {
-        let mut everywhere = Everywhere::default();
-        everywhere.configure(&settings, |_| false);
+    pub(super) fn new(mut node: Daemon, settings: Arc<Config>, recorded: Instances) -> Self {
+        let everywhere = Everywhere::new(&settings, recorded, &mut node);
         Self {
             agreed: node.engine().now(),
             node,

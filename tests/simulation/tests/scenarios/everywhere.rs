@@ -3,6 +3,8 @@
 use lifesign_core::admin::AdminCommand;
 use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
+use lifesign_node::alert::Alert;
+use lifesign_node::everywhere::Trouble;
 use lifesign_node::input::Outcome;
 use lifesign_node::service::Action;
 use lifesign_tests::fault::{Delivery, Edit, Fault, Manner, Order};
@@ -130,22 +132,158 @@ fn through_any_failures_the_order_holds_and_the_cluster_recovers() {
     }
 }
 
+fn guarded() -> Setup {
+    Setup { guard: Guard::Stop, has_agreement: true, ..Setup::standard(3, 0) }
+}
+
+fn fenced_pair() -> Setup {
+    Setup {
+        guard: Guard::Fence,
+        has_agreement: true,
+        has_fence_agents: true,
+        fence_delay_ms: Some(2000),
+        ..Setup::standard(2, 0)
+    }
+}
+
+fn edit(world: &mut World, host: u8, edit: Edit, delivery: Delivery) {
+    world.apply(&Fault::Edit { host, group: 0, edit, delivery });
+}
+
+fn epoch(world: &World) -> u32 {
+    world.engine(0).unwrap().settings_in_force().0.epoch
+}
+
+/// Returns a cluster whose guarded service has got `everywhere`.
+fn on_every_node(setup: &Setup) -> World {
+    let mut world = World::running(setup.clone(), 1);
+    edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+    world.run_for(10_000 * MS);
+    assert!((0..setup.nodes).all(|node| world.runs_service(node, 0)), "{}", world.told());
+    world
+}
+
+/// Demands that the service is guarded again and runs once.
+#[track_caller]
+fn expect_guarded(world: &mut World) {
+    world.run_for(30_000 * MS);
+    let running = (0..3).filter(|node| world.runs_service(*node, 0));
+    assert_eq!((epoch(world), running.count()), (2, 1), "{}", world.told());
+    safe(world);
+}
+
 #[test]
 fn one_that_becomes_guarded_has_stopped_on_all_nodes_before_the_change_ends() {
-    let epoch = |world: &World| world.engine(0).unwrap().settings_in_force().0.epoch;
     for delivery in [Delivery::ReloadedOnAll, Delivery::Applied] {
-        let setup = Setup { guard: Guard::Stop, has_agreement: true, ..Setup::standard(3, 0) };
-        let mut world = World::running(setup.clone(), 1);
-        let switch = Fault::Edit { host: 0, group: 0, edit: Edit::Everywhere, delivery };
-        world.apply(&switch);
-        world.run_for(10_000 * MS);
-        assert!((0..3).all(|node| world.runs_service(node, 0)), "{}", world.told());
-        world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::Late });
-        world.apply(&switch);
-        world.run_for(setup.stop_ms / 2 * MS);
-        assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{}", world.told());
-        world.run_for(10_000 * MS);
-        assert!(!world.runs_service(2, 0) && epoch(&world) == 2, "{}", world.told());
-        safe(&world);
+        for is_renamed in [false, true] {
+            let mut world = on_every_node(&guarded());
+            world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::Late });
+            if is_renamed {
+                edit(&mut world, 0, Edit::RenameGroup, Delivery::Saved);
+            }
+            edit(&mut world, 0, Edit::Everywhere, delivery);
+            world.run_for(guarded().stop_ms / 2 * MS);
+            assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{}", world.told());
+            expect_guarded(&mut world);
+        }
     }
+}
+
+#[test]
+fn it_is_not_guarded_without_a_node_and_runs_on_until_that_is_back() {
+    for setup in [guarded(), fenced_pair()] {
+        for absence in [World::kill, World::crash] {
+            let mut world = on_every_node(&setup);
+            absence(&mut world, 1);
+            world.apply(&Fault::ResetStuck { stuck: true });
+            world.run_for(10_000 * MS);
+            for delivery in [Delivery::Applied, Delivery::ReloadedOnAll] {
+                edit(&mut world, 0, Edit::Everywhere, delivery);
+                world.run_for(10_000 * MS);
+                assert!(world.runs_service(0, 0) && epoch(&world) == 1, "{}", world.told());
+            }
+            world.start(1);
+            expect_guarded(&mut world);
+        }
+    }
+}
+
+#[test]
+fn nor_without_a_node_that_dies_while_a_file_is_applied() {
+    for after_ms in (0..60).step_by(3) {
+        let mut world = on_every_node(&guarded());
+        world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::FailStop });
+        edit(&mut world, 0, Edit::Everywhere, Delivery::Applied);
+        world.run_for(after_ms * MS);
+        world.kill(2);
+        world.run_for(20_000 * MS);
+        assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{after_ms}: {}", world.told());
+    }
+}
+
+#[test]
+fn one_that_was_changed_while_the_daemon_was_dead_is_stopped_as_it_was_started() {
+    let mut world = on_every_node(&guarded());
+    world.kill(2);
+    edit(&mut world, 0, Edit::Successor, Delivery::ReloadedOnAll);
+    world.start(2);
+    world.run_for(10_000 * MS);
+    edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+    expect_guarded(&mut world);
+}
+
+#[test]
+fn if_that_stop_fails_its_successor_starts_and_nothing_becomes_guarded() {
+    let mut world = on_every_node(&guarded());
+    world.kill(2);
+    edit(&mut world, 0, Edit::Successor, Delivery::ReloadedOnAll);
+    world.run_for(10_000 * MS);
+    world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::FailStop });
+    world.start(2);
+    world.run_for(10_000 * MS);
+    let alerts = world.daemon(2).unwrap().alerts();
+    assert!(matches!(alerts[..], [(Alert::Everywhere(_, Trouble::Unstopped), _)]), "{alerts:?}");
+    world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::Honest });
+    edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+    world.run_for(60_000 * MS);
+    assert_eq!(epoch(&world), 1, "{}", world.told());
+    world.kill(2);
+    world.start(2);
+    expect_guarded(&mut world);
+}
+
+#[test]
+fn a_node_that_has_consented_does_not_start_it_again_without_a_quorum() {
+    for delivery in [Delivery::Reloaded, Delivery::Saved] {
+        let mut world = on_every_node(&guarded());
+        world.apply(&Fault::Agent { host: 1, group: 0, manner: Manner::Late });
+        edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+        world.run_for(guarded().stop_ms / 2 * MS);
+        while world.runs_service(1, 0) && world.now() < 100_000 * MS {
+            world.run_for(50);
+        }
+        for (from, to) in [(2, 0), (2, 1), (0, 2), (1, 2)] {
+            world.apply(&Fault::Cut { from, to, link: None });
+        }
+        world.run_for(10_000 * MS);
+        edit(&mut world, 2, Edit::Everywhere, delivery);
+        if delivery == Delivery::Saved {
+            world.crash(2);
+            world.start(2);
+        }
+        expect_guarded(&mut world);
+        world.apply(&Fault::Heal);
+        expect_guarded(&mut world);
+    }
+}
+
+#[test]
+fn it_starts_again_if_the_change_is_taken_back_in_time() {
+    let mut world = on_every_node(&guarded());
+    edit(&mut world, 2, Edit::Everywhere, Delivery::Reloaded);
+    world.run_for(10_000 * MS);
+    assert!(!world.runs_service(2, 0), "{}", world.told());
+    edit(&mut world, 2, Edit::Everywhere, Delivery::Reloaded);
+    world.run_for(10_000 * MS);
+    assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{}", world.told());
 }

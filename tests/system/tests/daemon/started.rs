@@ -530,6 +530,41 @@ fn a_service_of_every_node_is_guarded_only_once_it_has_stopped_on_all() {
 }
 
 #[test]
+fn a_service_of_every_node_is_not_guarded_while_a_dead_daemon_has_left_it_running() {
+    let everywhere = "everywhere = true\nstop_timeout";
+    served(pair("stop", ""), |trial| {
+        let epoch = |trial: &Trial| trial.status("alpha")["settings"]["epoch"].as_u64().unwrap();
+        change(trial, &[["stop_timeout", everywhere]]);
+        reload_both(trial);
+        trial.await_that("both run it", |trial| exists(trial, "twice"));
+        remove(trial, "twice");
+        let before = epoch(trial);
+        trial.kill_all("beta");
+        trial.await_that("beta is missed", |trial| trial.peer("alpha", "beta")["state"] != "alive");
+        change(trial, &[[everywhere, "stop_timeout"], ["name = 'db'", "name = 'store'"]]);
+        trial.reload("alpha");
+        let is_unchanged = |trial: &Trial| epoch(trial) == before && exists(trial, "db.alpha");
+        trial.expect_throughout(1000, "the change waits", is_unchanged);
+        let pending = &trial.status("alpha")["pending"];
+        assert!(pending["remedy"].as_str().unwrap().contains("beta"), "{pending}");
+        trial.write("hangs", "");
+        trial.start_again("beta");
+        let is_told = |trial: &Trial| trial.alert_says("beta", AlertKind::ServiceFailed, "www/db");
+        trial.await_that("the failed stop is told", is_told);
+        trial.expect_throughout(1000, "the change waits", |trial| epoch(trial) == before);
+        remove(trial, "hangs");
+        for name in ["beta", "alpha"] {
+            trial.kill_all(name);
+            trial.start_again(name);
+        }
+        trial.await_that("the change is active", |trial| epoch(trial) > before);
+        trial.await_that("one runs it", |trial| {
+            exists(trial, "db.alpha") != exists(trial, "db.beta")
+        });
+    });
+}
+
+#[test]
 fn a_group_that_comes_to_need_the_watchdog_gets_it() {
     let table = "[watchdog]\ndevice = { alpha = 'DIRECTORY/alpha.watchdog', \
                  beta = 'DIRECTORY/beta.watchdog' }\ntimeout = '2s'\n";

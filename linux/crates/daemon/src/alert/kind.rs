@@ -144,7 +144,7 @@ fn of_node(alert: N, settings: &Config) -> (Kind, String) {
 
 fn of_everywhere(program: Fingerprint, trouble: Trouble, settings: &Config) -> (Kind, String) {
     let kind = match trouble {
-        Trouble::Failed(_) => Kind::ServiceFailed,
+        Trouble::Failed(_) | Trouble::Unstopped => Kind::ServiceFailed,
         Trouble::Unanswered => Kind::ServiceUnanswered,
         Trouble::Degraded => Kind::ServiceDegraded,
         Trouble::Unmonitored => Kind::ServiceUnmonitored,

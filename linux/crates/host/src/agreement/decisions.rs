@@ -13,11 +13,12 @@ use lifesign_node::input::Input;
 use lifesign_node::lifecycle::Lifecycle;
 use lifesign_node::reload::Proposal;
 
+use super::former_everywhere::{self, Obstacle};
 use super::stop_time::WithStopTime;
 use super::{Agreement, Known, Loaded, Unfit, names};
 use crate::config::Config;
 use crate::config::change::{Change, Circumstances, Needs, Waiting, moves, needs_stop, restart};
-use crate::node_config::everywhere_fingerprint;
+use crate::process::everywhere::started::StartedInstances;
 use crate::state::active_config::Text;
 use crate::state::promises::LongestPromise;
 
@@ -54,6 +55,9 @@ impl Agreement {
                 "a service of {name} still runs as it was started: change only the service \
                  first, run `lifesign restart {name}`, and then change its stop_timeout or the guard"
             )));
+        }
+        if let Some(absent) = self.absent_for(file, node) {
+            return Err(Refusal::Said(absent.remedy(&self.in_force.numbered.settings)));
         }
         let candidate = file.candidate(self.me, self.overshoot).map_err(Refusal::Said)?;
         let obstacle = node.obstacle_to(self.in_force.compare(file), &candidate);
@@ -116,14 +120,24 @@ impl Agreement {
     pub fn take_up_own(
         &mut self,
         file: Result<Known, Waiting>,
+        started: &StartedInstances,
         to: Running<'_, impl Driven>,
     ) -> Vec<Waiting> {
         let up = to.node.groups_that(Lifecycle::is_up);
         let has_removed_groups = self.in_force.forget_removed_groups(up);
         let is_withheld = file.as_ref().is_ok_and(|file| self.outlasting(file, to.node).is_some());
-        let merged = file.map(|file| self.merge_own(file, to.node));
+        let absent = file.as_ref().ok().and_then(|file| self.absent_for(file, to.node));
+        // Nothing is stopped for a change that cannot end.
+        let merged = file.map(|file| match absent {
+            Some(_) => (file, vec![Waiting { what: "all of it".into(), needs: Needs::Agreement }]),
+            None => self.merge_own(file, to.node),
+        });
+        self.obstacle = absent.or_else(|| {
+            let (file, _) = merged.as_ref().ok()?;
+            former_everywhere::running(started, &self.in_force.agreed, &file.agreed)
+        });
+        let is_early = self.obstacle.is_some();
         let mut waiting = merged.iter().flat_map(|(_, waiting)| waiting);
-        let is_early = merged.as_ref().is_ok_and(|(file, _)| self.guards_too_early(file, to.node));
         let waits =
             has_removed_groups || is_early || waiting.any(|it| it.needs == Needs::GroupStart);
         to.node.handle(Input::WaitsForGroup(waits), to.now);
@@ -136,7 +150,7 @@ impl Agreement {
                 waiting.into_iter().filter(|waiting| waiting.needs < Needs::Agreement).collect()
             }
             Ok((file, waiting)) if is_early => {
-                // It is offered when the file is taken up again, after the stop.
+                // It is offered when the file is taken up again, after the stop or the return.
                 to.node.propose(self.in_force.compare(&file));
                 let agreed =
                     |part: Waiting| Waiting { needs: part.needs.min(Needs::Agreement), ..part };
@@ -156,7 +170,8 @@ impl Agreement {
             self.marked = (marked.digest() != file.digest()).then(|| (marked.digest(), false));
         }
         let (own, moved) = moves::without_moves(&file.agreed, &self.in_force.agreed);
-        let Change { settings, mut waiting } = self.change(&own, node, Change::new);
+        let Change { mut settings, mut waiting } = self.change(&own, node, Change::new);
+        former_everywhere::give_up(&mut settings, &self.in_force.agreed, &file.agreed);
         let needed = self.with_stop_time(&own, node);
         for (key, groups) in [("stop_timeout", &needed.longer), ("guard", &needed.uncovered)] {
             let groups = groups.iter().filter_map(|id| own.groups.get(id.index()));
@@ -179,16 +194,9 @@ impl Agreement {
         group.filter(|_| file.digest() != self.in_force.digest()).map(str::to_owned)
     }
 
-    /// Returns whether a file guards a further service, while one that has lost `everywhere` may
-    /// still run here. Whatever their names are, the holder could start a second instance of it.
-    fn guards_too_early(&self, file: &Known, node: &Node<impl Driven>) -> bool {
-        let groups = self.in_force.numbered.settings.groups.iter();
-        let wanted = groups.flat_map(|group| {
-            group.everywhere.iter().map(|service| everywhere_fingerprint(service, &group.name))
-        });
-        let mut running = node.groups().flat_map(|(_, group)| group.everywhere().programs());
-        moves::guards_more(&self.in_force.agreed, &file.agreed)
-            && running.any(|program| wanted.clone().all(|other| other != program))
+    /// Returns an absent node without which a file does not become active.
+    fn absent_for(&self, file: &Known, node: &Node<impl Driven>) -> Option<Obstacle> {
+        node.lacking_for(self.in_force.compare(file)).iter().next().map(Obstacle::Absent)
     }
 
     fn with_stop_time(&self, wanted: &Config, node: &Node<impl Driven>) -> WithStopTime {

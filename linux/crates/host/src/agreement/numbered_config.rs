@@ -48,7 +48,7 @@ impl fmt::Display for Unfit {
             Self::Unresolved(name) => formatter.write_str(&name.unresolved()),
             Self::Swapped { group, service } => write!(
                 formatter,
-                "service {service} of group {group} uses the program of another group's service, \
+                "service {service} of group {group} uses the program of another service, \
                  so that program could run twice: give both services new names"
             ),
         }
@@ -176,6 +176,9 @@ impl Known {
         file.needs_stop = needs_stop(old, new).is_some();
         file.is_renamed = old.cluster != new.cluster;
         file.is_marked = other.numbered.numbers.mark.is_some();
+        file.set_needs_all_nodes(
+            other.digest() != self.digest() && moves::guards_former_everywhere(&self.agreed, new),
+        );
         file.terms.replaced = moves::replaced_witnesses(&self.agreed, new);
         file.terms.restarted = match file.needs_stop {
             true => self.agreed.groups().map(|(group, _)| group).collect(),

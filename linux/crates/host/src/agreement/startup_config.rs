@@ -5,8 +5,10 @@ use lifesign_core::engine::Engine;
 use lifesign_core::group::GroupSet;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::Node;
+use lifesign_node::engine::Driven;
 
-use super::{Known, Loaded, Unfit, names};
+use super::{Known, Loaded, Unfit, former_everywhere, names};
 use crate::config::Config;
 use crate::config::change::{Change, Circumstances, moves};
 use crate::config::numbers::Numbers;
@@ -106,6 +108,16 @@ impl Outset {
     pub fn longest_promise(&self) -> Duration {
         let all = [Some(&self.in_force), self.read.as_ref()].into_iter().flatten();
         all.map(|known| known.agreed.timing.longest_promise).max().unwrap_or_default()
+    }
+
+    /// Tells a new `node` if it may have consented to guarding a service with `everywhere`, by
+    /// another file than its present one.
+    pub fn tell_consent(&self, node: &mut Node<impl Driven>) {
+        let present = [Some(&self.in_force), self.read.as_ref()].map(|it| it.map(Known::digest));
+        let offered = self.texts.iter().filter(|text| !present.contains(&Some(text.digest)));
+        if former_everywhere::is_among(offered, &self.in_force.text()) {
+            node.withdraw_consent();
+        }
     }
 
     /// Tells a new `engine` what it has to know before anything else.

@@ -1,61 +1,108 @@
 //! The services that run on every node: their configuration by the core's fingerprints, and their
 //! commands.
 
+pub mod started;
+
+use lifesign_core::group::{GroupId, Token};
+use lifesign_core::time::Instant;
+use lifesign_node::Node;
+use lifesign_node::config::Fingerprint;
+use lifesign_node::effect::{Job, JobId};
+use lifesign_node::engine::Driven;
+use lifesign_node::everywhere::Command;
+use lifesign_node::service::Action;
+
+use self::started::StartedInstances;
 use crate::config::{Config, Service};
+use crate::node_config::{everywhere_fingerprint, everywhere_service};
 use crate::process::agent::convention::Convention;
 use crate::process::agent::{self, Call, ocf};
 use crate::process::executor::message::Run;
-use lifesign_core::group::Token;
-use lifesign_node::config::Fingerprint;
-use lifesign_node::everywhere::Command;
-
-use crate::node_config::everywhere_fingerprint;
+use crate::state::started::{Instance, Instances};
 
 /// Those of the active configuration, and those that still run by an earlier one.
 #[derive(Clone, Debug, Default)]
-pub struct Everywhere(Vec<Entry>);
+pub struct Everywhere {
+    configured: Vec<Entry>,
+    pub started: StartedInstances,
+}
 
 #[derive(Clone, Debug)]
 struct Entry {
     program: Fingerprint,
-    group: String,
-    service: Service,
-    /// The names of its nodes.
-    nodes: Vec<String>,
+    instance: Instance,
+}
+
+impl Entry {
+    fn new(instance: Instance) -> Self {
+        Self { program: everywhere_fingerprint(&instance.service, &instance.group), instance }
+    }
 }
 
 impl Everywhere {
-    /// Takes those of `settings`, and keeps others for as long as they `may_run`.
-    pub fn configure(&mut self, settings: &Config, may_run: impl Fn(Fingerprint) -> bool) {
-        self.0.retain(|it| may_run(it.program));
+    /// Begins with `settings`, and gives the `node` what earlier daemons have `recorded`.
+    pub fn new(settings: &Config, recorded: Instances, node: &mut Node<impl Driven>) -> Self {
+        for instance in recorded.values() {
+            let service = everywhere_service(&instance.service, &instance.group);
+            heir(instance, settings)
+                .into_iter()
+                .for_each(|id| node.inherit_everywhere(id, service));
+        }
+        let mut all = Self { configured: Vec::new(), started: StartedInstances::new(recorded) };
+        all.configure(settings);
+        all
+    }
+
+    /// Takes those of `settings`. What runs gets their commands, if they start it in the same way.
+    pub fn configure(&mut self, settings: &Config) {
+        self.configured.clear();
         for (_, group) in settings.groups() {
             for service in group.everywhere.iter().cloned() {
-                let program = everywhere_fingerprint(&service, &group.name);
-                let nodes = group.prefer.iter().map(|it| settings.name_of(*it)).collect();
-                self.0.retain(|it| it.program != program);
-                self.0.push(Entry { program, group: group.name.clone(), service, nodes });
+                let nodes = group.prefer.iter().map(|node| settings.name_of(*node)).collect();
+                let entry = Entry::new(Instance { group: group.name.clone(), service, nodes });
+                self.started.take_up(&entry);
+                self.configured.push(entry);
             }
         }
     }
 
-    fn entry(&self, program: Fingerprint) -> Option<&Entry> {
-        self.0.iter().find(|it| it.program == program)
+    /// Notes a job that the node has ordered, and returns whether it may run now. Otherwise it is a
+    /// start, which is held until the record has it.
+    pub fn admit(&mut self, id: JobId, job: Job, now: Instant) -> bool {
+        let Job::Everywhere(command) = job else { return true };
+        let is_start = matches!(command.action, Action::Look | Action::Start);
+        let mut entries = self.configured.iter().filter(|_| is_start);
+        let entry = entries.find(|entry| entry.program == command.program);
+        entry.is_none_or(|entry| self.started.admit(entry, id, command, now))
+    }
+
+    /// Ends the record of a service whose stop the `node` has just seen proved by a `job`.
+    pub fn handle_ended(&mut self, job: Job, node: &Node<impl Driven>) {
+        if let Job::Everywhere(Command { group, program, action, .. }) = job
+            && matches!(action, Action::Stop | Action::Verify)
+            && node.group(group).is_some_and(|group| !group.everywhere().has(program))
+        {
+            self.started.handle_stopped(program);
+        }
+    }
+
+    fn instance(&self, program: Fingerprint) -> Option<&Instance> {
+        let mut entries = self.configured.iter().chain(self.started.entries());
+        entries.find(|entry| entry.program == program).map(|entry| &entry.instance)
     }
 
     pub fn service(&self, program: Fingerprint) -> Option<&Service> {
-        Some(&self.entry(program)?.service)
+        Some(&self.instance(program)?.service)
     }
 
     /// Returns the name of a service with that of its group.
     pub fn name(&self, program: Fingerprint) -> String {
-        self.entry(program)
-            .map(|it| format!("{}/{}", it.group, it.service.name))
-            .unwrap_or_default()
+        self.instance(program).map(Instance::name).unwrap_or_default()
     }
 
     /// Returns what the executor of `node` runs for a command.
     pub fn run(&self, command: Command, node: &str) -> Option<Run> {
-        let Entry { group, service, nodes, .. } = self.entry(command.program)?;
+        let Instance { group, service, nodes } = self.instance(command.program)?;
         let limit = agent::limit(service, command.action, command.elapsed);
         let call = Call { group, node, token: Token(0), limit };
         let mut run = agent::run(service, command.action, None, &call)?;
@@ -65,4 +112,12 @@ impl Everywhere {
         }
         Some(run)
     }
+}
+
+/// Returns the group that takes over an instance, or stops it before its successor starts.
+fn heir(instance: &Instance, settings: &Config) -> Option<GroupId> {
+    let is_same = |service: &Service| service.program() == instance.service.program();
+    let by_program = || settings.groups().find(|(_, group)| group.everywhere.iter().any(is_same));
+    let other = || by_program().or_else(|| settings.groups().next()).map(|(id, _)| id);
+    settings.group(&instance.group).or_else(other)
 }

@@ -59,12 +59,18 @@ struct GroupRecord {
     /// What the node has said last.
     supervision: Supervision,
     started: Started,
+    writing: Writing,
+    held: Option<HeldStart>,
+}
+
+/// How far one file of the record is behind.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Writing {
     /// Whether it has changed since the last write began.
     is_changed: bool,
     is_being_written: bool,
     /// The last write, if that has failed.
     failure: Option<Failure>,
-    held: Option<HeldStart>,
 }
 
 #[derive(Clone, Debug)]
@@ -100,9 +106,32 @@ pub enum Unrecorded {
     Late(GroupId),
 }
 
-impl GroupRecord {
-    const fn is_saved(&self) -> bool {
+impl Writing {
+    pub(super) const fn is_saved(&self) -> bool {
         !self.is_changed && !self.is_being_written
+    }
+
+    pub(super) const fn note_change(&mut self) {
+        self.is_changed = true;
+    }
+
+    /// Calls `write` if that is due, which says whether the executor has taken it.
+    pub(super) fn offer(&mut self, now: Instant, write: impl FnOnce() -> bool) {
+        let is_due = self.failure.as_ref().is_none_or(|failure| now >= failure.retry);
+        if self.is_changed && !self.is_being_written && is_due {
+            self.is_being_written = write();
+            self.is_changed = !self.is_being_written;
+        }
+    }
+
+    pub(super) fn handle_ended(&mut self, error: Option<String>, now: Instant) {
+        self.is_being_written = false;
+        self.is_changed |= error.is_some();
+        self.failure = error.map(|said| Failure { said, retry: now + RETRY });
+    }
+
+    pub(super) fn failure(&self) -> Option<&str> {
+        self.failure.as_ref().map(|failure| failure.said.as_str())
     }
 }
 
@@ -135,9 +164,9 @@ impl StartedServices {
         let Some(command) = start_of(job) else { return true };
         self.record_start(command.group, command.service, settings);
         let record = record_of(&mut self.groups, command.group);
-        let is_held = record.started.terms.is_guarded && !record.is_saved();
+        let is_held = record.started.terms.is_guarded && !record.writing.is_saved();
         if is_held {
-            (record.held, record.failure) = (Some(HeldStart { id, job, since: now }), None);
+            (record.held, record.writing.failure) = (Some(HeldStart { id, job, since: now }), None);
         }
         !is_held
     }
@@ -152,7 +181,7 @@ impl StartedServices {
         let services = record.started.services.iter().enumerate();
         for (at, service) in services.filter(|(at, service)| before.get(*at) != Some(service)) {
             self.untold.push_back(Change::of_service(id, at, service));
-            record.is_changed = true;
+            record.writing.note_change();
         }
     }
 
@@ -172,8 +201,8 @@ impl StartedServices {
         GroupId::all().zip(&mut self.groups).find_map(|(group, record)| {
             let HeldStart { id, mut job, since } = record.held?;
             let limit = record.started.services.last().map(|service| service.start_limit);
-            let refusal = match &record.failure {
-                _ if record.is_saved() => None,
+            let refusal = match &record.writing.failure {
+                _ if record.writing.is_saved() => None,
                 Some(failure) => Some(Unrecorded::Failed(failure.said.clone())),
                 None if Some(now.since(since)) < limit => return None,
                 None => Some(Unrecorded::Late(group)),
@@ -189,29 +218,22 @@ impl StartedServices {
     /// Offers what has changed to `write`, which says whether the executor has taken it.
     pub fn save(&mut self, now: Instant, mut write: impl FnMut(GroupId, &Started) -> bool) {
         for (id, record) in GroupId::all().zip(&mut self.groups) {
-            let is_due = record.failure.as_ref().is_none_or(|failure| now >= failure.retry);
-            if record.is_changed && !record.is_being_written && is_due {
-                record.is_being_written = write(id, &record.started);
-                record.is_changed = !record.is_being_written;
-            }
+            record.writing.offer(now, || write(id, &record.started));
         }
     }
 
     /// Takes in that a group's part is written, or why it is not.
     pub fn handle_saved(&mut self, id: GroupId, error: Option<String>, now: Instant) {
-        let record = record_of(&mut self.groups, id);
-        record.is_being_written = false;
-        record.is_changed |= error.is_some();
-        record.failure = error.map(|said| Failure { said, retry: now + RETRY });
+        record_of(&mut self.groups, id).writing.handle_ended(error, now);
     }
 
     /// Returns why the record cannot be written, if it cannot.
     pub fn failure(&self) -> Option<&str> {
-        self.groups.iter().find_map(|record| Some(record.failure.as_ref()?.said.as_str()))
+        self.groups.iter().find_map(|record| record.writing.failure())
     }
 
     pub fn are_saved(&self) -> bool {
-        self.groups.iter().all(GroupRecord::is_saved)
+        self.groups.iter().all(|record| record.writing.is_saved())
     }
 
     /// Notes that a service is started by the `settings` in force. Those after it have stopped.
@@ -228,7 +250,7 @@ impl StartedServices {
             services.push(service.clone());
             self.untold.push_back(Change::of_service(id, place, service));
         }
-        record.is_changed = true;
+        record.writing.note_change();
     }
 
     /// Takes in what the node has last said of a group, and the group's terms in `settings`.
@@ -242,7 +264,8 @@ impl StartedServices {
         let (token, has_services) = (said.token.map(|token| token.0), !started.services.is_empty());
         let has_stopped = said.started() < started.services.len();
         let is_other = started.token != token || started.missing != said.missing;
-        record.is_changed |= has_services && (has_stopped || is_other || started.terms != terms);
+        record.writing.is_changed |=
+            has_services && (has_stopped || is_other || started.terms != terms);
         if has_stopped {
             started.services.truncate(said.started());
             self.untold.push_back(Change::Count { group: id.number(), count: said.started() });

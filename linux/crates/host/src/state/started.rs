@@ -4,10 +4,12 @@
 //! The file has the services as they were started, so it does not matter what the configuration
 //! says by the time that somebody has to stop them. The files lie beside the control socket,
 //! usually in memory: they end with the boot, and a full `state_dir` does not touch them. Their
-//! names have the kernel's boot id, in case they lie on a disk.
+//! names have the kernel's boot id, in case they lie on a disk. A service with `everywhere` has a
+//! file of its own, which the supervisor leaves to the next daemon.
 
 mod signpost;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
@@ -18,6 +20,7 @@ use lifesign_core::group::{GroupId, Guard};
 use lifesign_os::error_text;
 use lifesign_os::persist::with_ending;
 use nix::unistd::geteuid;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub use self::signpost::Signpost;
@@ -96,6 +99,42 @@ impl Started {
     }
 }
 
+/// A service with `everywhere`, as it was started on this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Instance {
+    /// The name of its group.
+    pub group: String,
+    pub service: Service,
+    /// The names of its nodes.
+    pub nodes: Vec<String>,
+}
+
+impl Instance {
+    /// Returns its name with that of its group.
+    pub fn name(&self) -> String {
+        format!("{}/{}", self.group, self.service.name)
+    }
+}
+
+/// The number of its file. One that was started later has a higher number.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct InstanceId(u64);
+
+impl InstanceId {
+    #[must_use]
+    pub const fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
+    }
+
+    /// Returns its file as a shell finds it, without a look at the boot id.
+    pub fn pattern(self, settings: &Config) -> PathBuf {
+        Record { folder: with_ending(&settings.control, FOLDER), boot: "*".into() }
+            .instance_path(self)
+    }
+}
+
+pub type Instances = BTreeMap<InstanceId, Instance>;
+
 /// Where the record is.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Record {
@@ -108,6 +147,7 @@ pub struct Record {
 pub struct Found {
     /// By the numbers that the groups had.
     pub groups: Vec<Started>,
+    pub instances: Instances,
     /// What could not be read. That may stand for any service.
     pub error: Option<RecordError>,
     /// Whether there was something of an earlier boot, which is deleted now.
@@ -171,6 +211,11 @@ impl Record {
         self.folder.join(format!("{}.{group}", self.boot))
     }
 
+    /// Returns the file of a service with `everywhere`.
+    pub fn instance_path(&self, id: InstanceId) -> PathBuf {
+        self.folder.join(format!("{}.everywhere.{}", self.boot, id.0))
+    }
+
     /// Returns the directory that must have room for the next write.
     pub fn place(&self) -> Result<&Path, RecordError> {
         let parent = self.folder.ancestors().find(|folder| folder.is_dir());
@@ -180,18 +225,41 @@ impl Record {
     /// Replaces what it has of a group. No crash leaves half a file within one boot, so nothing
     /// waits for a disk.
     pub fn save(&self, group: usize, started: &Started) -> Result<(), RecordError> {
-        let path = self.path(group);
-        let failed = |error| RecordError { path: path.clone(), fault: Fault::Write(error) };
-        if started.services.is_empty() {
-            return unless_absent(fs::remove_file(&path)).map(drop).map_err(failed);
+        self.replace(&self.path(group), Some(started).filter(|_| !started.services.is_empty()))
+    }
+
+    /// Does the same for a service with `everywhere`.
+    pub fn save_instance(
+        &self,
+        id: InstanceId,
+        instance: Option<&Instance>,
+    ) -> Result<(), RecordError> {
+        self.replace(&self.instance_path(id), instance)
+    }
+
+    /// Moves the services with `everywhere` of a `former` record into this one.
+    pub fn take_instances_of(&self, former: &Self) -> Result<(), RecordError> {
+        let mut id = self.load().instances.into_keys().next_back().unwrap_or_default();
+        for (former_id, instance) in former.load().instances {
+            id = id.next();
+            self.save_instance(id, Some(&instance))?;
+            former.save_instance(former_id, None)?;
         }
+        Ok(())
+    }
+
+    fn replace(&self, path: &Path, body: Option<&impl Serialize>) -> Result<(), RecordError> {
+        let failed = |error| RecordError { path: path.to_owned(), fault: Fault::Write(error) };
+        let Some(body) = body else {
+            return unless_absent(fs::remove_file(path)).map(drop).map_err(failed);
+        };
         DirBuilder::new().recursive(true).mode(0o700).create(&self.folder).map_err(failed)?;
         self.is_there()?;
-        let (new, body) = (with_ending(&path, UNFINISHED), serde_json::to_string(started));
+        let (new, body) = (with_ending(path, UNFINISHED), serde_json::to_string(body));
         let text = checked(&format!("{HEAD}\n{}\n", body.map_err(|error| failed(error.into()))?));
         let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&new);
         let written = file.and_then(|mut file| file.write_all(text.as_bytes()));
-        written.and_then(|()| fs::rename(&new, &path)).map_err(failed)
+        written.and_then(|()| fs::rename(&new, path)).map_err(failed)
     }
 
     /// Reads all that it has of this boot.
@@ -204,6 +272,14 @@ impl Record {
         for path in paths {
             let own = GroupId::all().map(GroupId::index).find(|group| self.path(*group) == path);
             let name = path.file_name().unwrap_or_default().to_string_lossy();
+            let number = name.rsplit_once('.').and_then(|(_, number)| number.parse().ok());
+            if let Some(id) = number.map(InstanceId).filter(|id| self.instance_path(*id) == path) {
+                match read(&path) {
+                    Ok(instance) => _ = found.instances.insert(id, instance),
+                    Err(fault) => found.error = Some(RecordError { path, fault }),
+                }
+                continue;
+            }
             match own.map(|group| read(&path).map(|started| (group, started))) {
                 Some(Ok((group, started))) => {
                     found.groups.resize_with(found.groups.len().max(group + 1), Started::default);
@@ -241,7 +317,7 @@ impl Record {
     }
 }
 
-fn read(path: &Path) -> Result<Started, Fault> {
+fn read<T: DeserializeOwned>(path: &Path) -> Result<T, Fault> {
     let bytes = fs::read(path).map_err(Fault::Read)?;
     let text = String::from_utf8_lossy(&bytes);
     let (before, _) = text.rsplit_once("check ").ok_or(Fault::Damaged)?;

@@ -34,7 +34,8 @@ pub fn has_other_keys(in_force: &Config, next: &Config) -> bool {
 }
 
 /// Returns the groups that have to be down on the way to `next`: one that loses a service and has
-/// or gets a guard, both ends of a service's move, and one with other disks or other keys for them.
+/// or gets a guard, both ends of a service's move, one whose service loses `everywhere`, and one
+/// with other disks or other keys for them.
 pub fn restarted_groups(in_force: &Config, next: &Config) -> GroupSet {
     let (lost, gained) = (only_in(in_force, next), only_in(next, in_force));
     let is_among = |service: &Service, others: &[(&Group, &Service)]| {
@@ -45,7 +46,12 @@ pub fn restarted_groups(in_force: &Config, next: &Config) -> GroupSet {
         both.any(|group| group.guard != Guard::Address)
     };
     let losers = lost.iter().filter(|it| is_guarded(it.0) || is_among(it.1, &gained));
-    let gainers = gained.iter().filter(|it| is_among(it.1, &lost));
+    let everywhere = in_force
+        .groups
+        .iter()
+        .flat_map(|group| group.everywhere.iter().map(move |service| (group, service)));
+    let former: Vec<_> = everywhere.filter(|(_, old)| !runs_everywhere(next, old)).collect();
+    let gainers = gained.iter().filter(|it| is_among(it.1, &lost) || is_among(it.1, &former));
     let has_other_disks = |group: &&Group| {
         in_force.groups.iter().any(|old| old.name == group.name && old.disks().ne(group.disks()))
     };
@@ -68,13 +74,27 @@ pub fn guards_more(in_force: &Config, next: &Config) -> bool {
     })
 }
 
+/// Returns whether `next` has a service with `everywhere` that runs the program of `service`.
+pub fn runs_everywhere(next: &Config, service: &Service) -> bool {
+    let mut all = next.groups.iter().flat_map(|group| &group.everywhere);
+    all.any(|other| other.program() == service.program())
+}
+
+/// Returns whether `next` guards a further service, and lacks one that runs on every node
+/// `in_force`. Whatever their names are, the two may be the same.
+pub fn guards_former_everywhere(in_force: &Config, next: &Config) -> bool {
+    let mut old = in_force.groups.iter().flat_map(|group| &group.everywhere);
+    old.any(|service| !runs_everywhere(next, service)) && guards_more(in_force, next)
+}
+
 /// Returns the services that their groups have in `these` settings and not in `those`.
 pub(super) fn only_in<'s>(these: &'s Config, those: &Config) -> Vec<(&'s Group, &'s Service)> {
     all_services(these).filter(|(group, it)| find(those, group, it).is_none()).collect()
 }
 
 /// Returns a service of `next` that keeps its name and takes the program of a guarded service of
-/// another group. The servers agree on names, and would not notice.
+/// another group, or guards that of one with `everywhere`. The servers agree on names, and would
+/// not notice.
 pub fn swapped_service<'s>(
     in_force: &Config,
     next: &'s Config,
@@ -87,13 +107,17 @@ pub fn swapped_service<'s>(
     };
     let given_up = [changed(in_force, next), only_in(in_force, next)].concat();
     let is_taken = |group: &Group, service: &Service| {
-        given_up.iter().any(|(from, old)| {
-            let keeps_a_name = find(in_force, group, service).or_else(|| find(next, from, old));
-            from.guard != Guard::Address
-                && from.name != group.name
-                && old.program() == service.program()
-                && keeps_a_name.is_some()
-        })
+        let was_everywhere = group.guard != Guard::Address
+            && find(in_force, group, service).is_some()
+            && runs_everywhere(in_force, service);
+        was_everywhere
+            || given_up.iter().any(|(from, old)| {
+                let keeps_a_name = find(in_force, group, service).or_else(|| find(next, from, old));
+                from.guard != Guard::Address
+                    && from.name != group.name
+                    && old.program() == service.program()
+                    && keeps_a_name.is_some()
+            })
     };
     let is_new = |group, it: &Service| {
         find(in_force, group, it).is_none_or(|old| old.program() != it.program())
@@ -193,5 +217,16 @@ mod tests {
         assert!(is_swapped([&[("app", "new")], &[("app", "nfs"), ("db", "pg")]]));
         assert!(!is_swapped([&[], &[("app", "nfs"), ("db", "pg")]]));
         assert!(!is_swapped([&[("app", "new")], &[("app", "new")]]));
+    }
+
+    #[test]
+    fn nor_does_a_guarded_service_take_the_program_of_one_on_every_node() {
+        let mut old = with("fence", [&[("app", "pg")], &[("app", "nfs")]]);
+        let proxy = with("fence", [&[("proxy", "haproxy")], &[]]).groups[0].services[1].clone();
+        old.groups[0].everywhere.push(proxy);
+        let next = |name| with("fence", [&[(name, "haproxy")], &[("app", "nfs")]]);
+        assert!(swapped_service(&old, &next("app")).is_some());
+        assert!(swapped_service(&old, &next("new")).is_none());
+        assert!(guards_former_everywhere(&old, &next("new")));
     }
 }

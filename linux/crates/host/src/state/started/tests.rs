@@ -35,6 +35,27 @@ fn a_group_is_there_until_it_has_stopped_or_the_machine_has_booted() {
 }
 
 #[test]
+fn services_of_every_node_keep_their_order_and_follow_the_record() {
+    let folder = Folder::new("instances");
+    let former = Record { folder: folder.path.join("former"), boot: "boot".to_owned() };
+    let (record, service) = (record(&folder, "boot"), started().services.remove(0));
+    let instance = |group: usize| Instance {
+        group: group.to_string(),
+        service: service.clone(),
+        nodes: vec!["alpha".to_owned()],
+    };
+    record.save_instance(InstanceId(1), Some(&instance(0))).unwrap();
+    for (number, group) in [(1, 1), (9, 2), (10, 3)] {
+        former.save_instance(InstanceId(number), Some(&instance(group))).unwrap();
+    }
+    record.take_instances_of(&former).unwrap();
+    assert!(record.load().instances.into_values().eq((0..4).map(instance)));
+    assert!(former.load().instances.is_empty() && record.load().groups.is_empty());
+    fs::write(record.instance_path(InstanceId(1)), "torn").unwrap();
+    assert!(matches!(fault(&record), Some(Fault::Damaged)));
+}
+
+#[test]
 fn what_cannot_be_read_is_never_taken_for_nothing() {
     let folder = Folder::new("unread");
     let record = record(&folder, "boot");
@@ -65,7 +86,7 @@ fn no_command_is_taken_from_where_others_can_write() {
 #[test]
 fn version_1_is_read() {
     let kept = read(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src/state/started/1.txt")));
-    let kept = kept.unwrap();
+    let kept: Started = kept.unwrap();
     assert_eq!((&*kept.terms.name, kept.token, kept.terms.is_guarded), ("db", Some(1), true));
     let stops: Vec<_> = kept.services.iter().filter_map(|it| it.stop.words.last()).collect();
     assert_eq!(stops, ["demote", "down", "web.service"]);
