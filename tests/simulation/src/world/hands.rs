@@ -75,15 +75,16 @@ impl World {
 }
 
 impl Host {
-    /// Returns the program of a guarded service without a replica, if its group is not up here.
+    /// Returns the program of a guarded service without a replica, if this is a standby of its group.
     fn idle_program(&self, group: u8) -> Option<ProgramId> {
         let (process, id) = (self.process()?, self.ids[usize::from(group)]?);
         let written = process.settings.groups.get(id.index())?;
+        let is_standby = written.prefer.contains(&process.me());
         let is_up = process.node.engine().group(id)?.role().is_up();
         let file = &self.files.as_ref()?.active.file;
         let programs = written.services.iter().filter_map(|service| read(&service.start.words));
         let program = programs.map(|(program, _)| program).find(|program| file.guards(*program))?;
-        let is_idle = !is_up && !self.programs[program.index()].runs;
+        let is_idle = is_standby && !is_up && !self.programs[program.index()].runs;
         (is_idle && written.promotable().is_none()).then_some(program)
     }
 }
