@@ -4,7 +4,7 @@ use super::{ChangeObstacle, Engine, Wish};
 use crate::change::{Digest, Next};
 use crate::config::Config;
 use crate::frame::{Progress, SettingsMessage};
-use crate::group::Token;
+use crate::group::{GroupId, Token};
 use crate::node::{NodeId, NodeSet};
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
@@ -103,7 +103,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(super) fn is_outside(&self) -> bool {
         let me = self.config.me;
         let has_vote = self.config.quorum.count(NodeSet::EMPTY.with(me)) > 0;
-        let may_hold = || self.config.groups.iter().any(|group| group.rank(me).is_some());
+        let groups = GroupId::all().zip(&self.config.groups);
+        let mut present = groups.filter(|(id, _)| !self.settings.absent.contains(*id));
+        let mut may_hold = || present.any(|(_, group)| group.rank(me).is_some());
         !self.has_settings() || !(has_vote || may_hold())
     }
 }

@@ -40,7 +40,7 @@ pub(super) struct Settings<const MEMBERS: usize, const GROUPS: usize, const LINK
     /// What it has read last, and which epoch was in force then.
     pub(super) read: Option<(Candidate<GROUPS, LINKS>, u32)>,
     /// The numbers of groups that the settings in force do not have.
-    absent: GroupSet,
+    pub(super) absent: GroupSet,
     /// When they came into force here, and how long authority lasted before.
     pub(super) taken: Option<(Instant, Vec<Duration, GROUPS>)>,
     /// The settings of which the caller was told.

@@ -363,4 +363,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "to.node.engine().missing_settings() != Some(known.digest()) && false",
         }],
     ),
+    caught(
+        "vacant-group-makes-a-member",
+        "A removed node takes the witness from nobody, whatever stands at vacant numbers.",
+        &[Change {
+            file: "core/src/engine/consent.rs",
+            find: "!self.settings.absent.contains(*id)",
+            replace: "!self.settings.absent.contains(*id) || true",
+        }],
+    ),
 ];
