@@ -1,8 +1,8 @@
 //! Writes to the disks of servers and witnesses, which take their time or fail.
 
 use std::mem::discriminant;
+use std::sync::Arc;
 
-use lifesign_core::admin::AdminState;
 use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::Token;
 use lifesign_core::node::BootId;
@@ -14,6 +14,7 @@ use lifesign_node::stamp::Stamp;
 use super::host::{Brain, Hosts};
 use super::queue::Happening;
 use super::server::Process;
+use super::word::Word;
 use super::{Micros, Quirks, World};
 use crate::fault::Helper;
 use crate::seen::Seen;
@@ -30,7 +31,7 @@ pub(super) struct Write {
 #[derive(Clone, Debug)]
 enum Content {
     Tokens(Token),
-    Word(Option<AdminState>),
+    Word(Option<Word>),
     Agreed(Box<Agreed>),
     Floors(Vec<(GroupName, Mark)>),
     Stamps(Vec<(GroupName, Stamp)>),
@@ -52,7 +53,11 @@ impl World {
             (&process.node, host.quirks);
         let (content, ticks) = match (save, &process.reload) {
             (Save::Tokens(token), _) => (Content::Tokens(token), 0),
-            (Save::AdminState(_), _) => (Content::Word(node.engine().admin_state().copied()), 0),
+            (Save::AdminState(_), _) => {
+                let (settings, life) = (&process.settings, host.life);
+                let word = |state| Word { state, life, settings: Arc::clone(settings) };
+                (Content::Word(node.engine().admin_state().copied().map(word)), 0)
+            }
             (Save::Record(record), Some(reload)) => {
                 let agreed = reload.agreement.to_save(record, node.last_read());
                 (Content::Agreed(Box::new(agreed)), latency)
@@ -96,7 +101,7 @@ impl World {
         match content {
             None => return Input::Saved(save, Err("the disk is full".to_owned())),
             Some(Content::Tokens(token)) => self.write(number, token),
-            Some(Content::Word(word)) => host.disk.decree = word.map(|word| (word, host.life)),
+            Some(Content::Word(word)) => host.disk.decree = word,
             Some(Content::Agreed(agreed)) => {
                 host.files.as_mut().expect("a server").memory = Memory::Agreed(agreed);
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use lifesign_core::admin::{AdminState, Stamp};
+use lifesign_core::admin::Stamp;
 use lifesign_core::change::{Digest, Record};
 use lifesign_core::engine::Condition;
 use lifesign_core::floor::{GroupName, Mark};
@@ -34,6 +34,7 @@ use super::setup::Setup;
 use super::start::Starting;
 use super::supervisor::Supervisor;
 use super::witness::WitnessServer;
+use super::word::Word;
 use crate::fault::{Helper, Keys, Manner, Step};
 use crate::random::Random;
 
@@ -129,9 +130,7 @@ pub struct Disk {
     pub(super) reserved: Token,
     /// The longest promise that may have been made.
     pub(super) promise: Duration,
-    /// What the operator has said last, and in which life of the machine that was saved: moments
-    /// of its clock mean nothing in another.
-    pub(super) decree: Option<(AdminState, u32)>,
+    pub(super) decree: Option<Word>,
     /// What a witness has agreed to.
     pub(super) agreed: Option<Record>,
     /// What stands there is damaged.

@@ -8,7 +8,7 @@ use lifesign_node::alert::Alert;
 use lifesign_node::outlook;
 use lifesign_node::reset_line::Status;
 
-use super::file::{GroupFile, server_named};
+use super::file::{Check, GroupFile, server_named};
 use super::host::Host;
 use super::{DONGLE, Daemon, Micros, Mishap, World};
 use crate::oracle::Rule;
@@ -89,7 +89,12 @@ impl World {
                 .all(|other| other.is_leaving() || other.obstacle(id) == Some(Obstacle::Outdated));
         let is_outranked = written.services.iter().any(|service| service.replication.is_some())
             && self.has_doubted_replica();
+        // No replica keeps up with a primary that there is not.
+        let lacks_primary = written.check == Some(Check::Replica)
+            && engine.obstacle(id) == Some(Obstacle::Unable)
+            && !self.servers().any(Host::is_primary);
         is_outranked
+            || lacks_primary
             || is_untaught
             || self.cannot_fence(number, node, id)
             || matches!(

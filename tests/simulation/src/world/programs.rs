@@ -280,7 +280,8 @@ impl World {
         }
         let deed = match action {
             "on" => Deed::SwitchOn(target),
-            "status" => Deed::Ask(target),
+            // It shares the timeout with the switching, which is what takes long.
+            "status" => return (self.setup.start_us, Deed::Ask(target)),
             _ => {
                 self.fencings.push((host.number, self.now));
                 Deed::Fence { target, start, reboots: action == "reboot" }

@@ -268,10 +268,8 @@ impl World {
         if !host.quirks.lacks_floors {
             engine.keep_floors(host.disk.floors.clone());
         }
-        // Of a maintenance it knows no more once the machine has started anew.
-        if let Some((mut state, life)) = host.disk.decree {
-            state.maintenance.take_if(|_| life != host.life);
-            engine.handle_saved_admin(state, now);
+        if let Some(word) = &host.disk.decree {
+            engine.handle_saved_admin(word.read(&starting.settings, host.life), now);
         }
         if host.quirks.is_earlier {
             host.record().into_iter().for_each(|record| engine.handle_saved_settings(record, now));

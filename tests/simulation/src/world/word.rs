@@ -1,12 +1,39 @@
 //! The operator's lasting word: said to a server, saved by each, remembered after a start.
 
+use std::sync::Arc;
+
 use lifesign_core::admin::{AdminCommand, AdminState};
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, GroupSet};
+use lifesign_host::config::Config;
 
 use super::clock::Clock;
 use super::host::Hosts;
 use super::{Micros, Server, World};
 use crate::seen::Seen;
+
+/// What the operator has said last, as a disk has it.
+#[derive(Clone, Debug)]
+pub(super) struct Word {
+    pub(super) state: AdminState,
+    /// In which life of the machine it was saved: moments of its clock mean nothing in another.
+    pub(super) life: u32,
+    /// The file has the names that these give the groups.
+    pub(super) settings: Arc<Config>,
+}
+
+impl Word {
+    /// Returns what a daemon makes of it that starts with `settings` in this `life`.
+    pub(super) fn read(&self, settings: &Config, life: u32) -> AdminState {
+        let by_name = |groups: GroupSet| {
+            let saved = self.settings.groups().filter(|(id, _)| groups.contains(*id));
+            saved.filter_map(|(_, group)| settings.group(&group.name)).collect()
+        };
+        let mut state = AdminState { disabled: by_name(self.state.disabled), ..self.state };
+        state.maintenance.take_if(|_| life != self.life);
+        state.maintenance.iter_mut().for_each(|lasting| lasting.groups = by_name(lasting.groups));
+        state
+    }
+}
 
 impl World {
     /// Says something to the whole cluster, on the server `number`. It may refuse to pass it on.
