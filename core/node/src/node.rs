@@ -181,6 +181,7 @@ impl<E: Driven> Node<E> {
             reload: Reload {
                 running,
                 last_read: start.last_read,
+                stirred: now,
                 wish: Some(Wish::Without(NodeSet::EMPTY)),
                 ..Reload::default()
             },

@@ -12,6 +12,7 @@ use alloc::string::String;
 
 use lifesign_core::change::Digest;
 use lifesign_core::engine::{Terms, Wish};
+use lifesign_core::group::GroupSet;
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::Instant;
 
@@ -44,6 +45,13 @@ impl File {
     #[cfg(feature = "__internal")]
     pub const fn set_needs_all_nodes(&mut self, needs_all_nodes: bool) {
         self.needs_all_nodes = needs_all_nodes;
+    }
+
+    /// Returns that.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub const fn needs_all_nodes(&self) -> bool {
+        self.needs_all_nodes
     }
 
     /// Returns a `wish` for this file that excuses nobody whom it needs.
@@ -83,6 +91,24 @@ pub enum Restart {
     Devices,
 }
 
+/// What a node's consent to a file that needs all nodes depends on. If the host has said that the
+/// file [waits](crate::input::Input::WaitsForGroup), it is taken up again whenever this changes.
+#[cfg_attr(not(feature = "__internal"), doc(hidden))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct ConsentFacts {
+    /// The nodes that are absent.
+    pub absent: NodeSet,
+    /// The groups that are in maintenance.
+    pub in_maintenance: GroupSet,
+    /// Whether the disk has the texts that this node knows.
+    pub is_saved: bool,
+    /// Whether no change can go on that rests on an earlier consent of this node. For as long as a
+    /// silence takes to be noticed, it has offered no such file, and all nodes have been present
+    /// without a change under way.
+    pub is_calm: bool,
+}
+
 /// How far a reload is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Reading {
@@ -119,10 +145,10 @@ pub(crate) struct Reload {
     pub(crate) wish: Option<Wish>,
     /// Whether the disk may lack the text of the configuration in force.
     pub(crate) lacks_text: bool,
-    /// The nodes that its file needs and that were absent at the last look.
-    pub(crate) lacking: NodeSet,
-    /// Since when it doubts whether a change goes on to which it no longer consents.
-    pub(crate) withdrawn: Option<Instant>,
+    /// What the host had to go by at the last look.
+    pub(crate) facts: ConsentFacts,
+    /// When it was last not [calm](ConsentFacts::is_calm).
+    pub(crate) stirred: Instant,
 }
 
 impl Reload {

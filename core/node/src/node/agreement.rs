@@ -4,7 +4,7 @@ use alloc::string::String;
 
 use lifesign_core::change::{Digest, Version};
 use lifesign_core::engine::{Candidate, ChangeObstacle, NoRoom, RecoveryRefusal, Wish};
-use lifesign_core::group::MAX_GROUPS;
+use lifesign_core::group::{GroupId, MAX_GROUPS};
 use lifesign_core::member::Names;
 use lifesign_core::node::{MAX_LINKS, NodeSet};
 use lifesign_core::time::Instant;
@@ -12,7 +12,7 @@ use lifesign_core::time::Instant;
 use super::Node;
 use crate::effect::{Effect, Save};
 use crate::engine::{Call, Driven};
-use crate::reload::{File, Proposal, Reading, Restart};
+use crate::reload::{ConsentFacts, File, Proposal, Reading, Restart};
 
 impl<E: Driven> Node<E> {
     /// Returns what becomes of the file of this server.
@@ -24,11 +24,7 @@ impl<E: Driven> Node<E> {
         let is_possible = !file.is_renamed
             && self.engine.member().can_change(self.now)
             && !(is_running && file.needs_stop);
-        let before = core::mem::replace(&mut self.reload.own, file);
-        if before.needs_all_nodes && ![file.digest, self.reload.running].contains(&before.digest) {
-            self.withdraw_consent();
-        }
-        self.reload.lacking = self.lacking_for(file);
+        self.reload.own = file;
         let is_applied = !self.reload.is_reading() && core::mem::take(&mut self.reload.is_applied);
         if is_other && !is_possible {
             // The file before it is not wanted any more.
@@ -88,14 +84,30 @@ impl<E: Driven> Node<E> {
         result.map(|()| true)
     }
 
-    /// Returns the absent nodes without which a file does not come into force.
+    /// Returns what its consent to a file that needs all nodes depends on.
     #[cfg_attr(not(feature = "__internal"), doc(hidden))]
     #[must_use]
-    pub fn lacking_for(&self, file: File) -> NodeSet {
-        if !file.needs_all_nodes {
-            return NodeSet::EMPTY;
+    pub fn consent_facts(&self) -> ConsentFacts {
+        let is_worked_on = |id: &GroupId| self.engine.maintenance_end(*id).is_some();
+        ConsentFacts {
+            absent: self.absent_nodes(),
+            in_maintenance: self.ids().filter(is_worked_on).collect(),
+            is_saved: self.has_saved_settings(),
+            is_calm: !self.is_stirred()
+                && self.now.since(self.reload.stirred) >= self.engine.config().timing.dead,
         }
+    }
+
+    fn absent_nodes(&self) -> NodeSet {
         self.engine.silent_members().intersection(self.engine.config().quorum.nodes())
+    }
+
+    fn is_stirred(&self) -> bool {
+        !self.absent_nodes().is_empty()
+            || self.reload.offered.is_some_and(|file| file.needs_all_nodes)
+            || self.engine.member().change.latest().is_some()
+            || !self.engine.settings_in_force().1
+            || self.reload.running != self.engine.config().digest
     }
 
     /// Returns what would keep a file from coming into force if all living servers had read it.
@@ -202,7 +214,6 @@ impl<E: Driven> Node<E> {
     /// Goes on with the configuration on which the servers have agreed, if this one has it.
     pub(super) fn handle_agreed(&mut self, version: Version) {
         self.reload.running = self.engine.config().digest;
-        self.reload.withdrawn = self.reload.withdrawn.map(|_| self.now);
         let is_known = self.engine.settings_in_force().1;
         self.reload.lacks_text |= !is_known;
         let is_it = |file: &mut File| is_known && file.digest.to_le_bytes() == version.digest;
@@ -229,8 +240,11 @@ impl<E: Driven> Node<E> {
     }
 
     /// Has the record written again, because other texts go with it.
-    fn save_texts(&mut self) {
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
+    pub fn save_texts(&mut self) {
         if self.engine.has_agreed() {
+            // The end of the write is news, however soon it comes.
+            self.reload.facts.is_saved = false;
             self.save(Save::Record(self.engine.member().change.record()));
         }
     }
@@ -244,8 +258,12 @@ impl<E: Driven> Node<E> {
 
     /// Notes what alerts on the agreement rest on.
     pub(super) fn review_agreement(&mut self) {
-        let lacking = self.lacking_for(self.reload.own);
-        if core::mem::replace(&mut self.reload.lacking, lacking) != lacking {
+        if self.is_stirred() {
+            self.reload.stirred = self.now;
+        }
+        let facts = self.consent_facts();
+        let has_changed = core::mem::replace(&mut self.reload.facts, facts) != facts;
+        if has_changed && self.reload.waits_for_group {
             self.out.push(Effect::TakeUp { is_new: false });
         }
         let is_other = !self.engine.with_other_witness().is_empty();

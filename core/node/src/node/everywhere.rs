@@ -42,24 +42,9 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    /// Takes in that this node no longer has a file that [needs all nodes](crate::reload::File), to
-    /// which it may have consented. The change may go on, so none of these services starts until a
-    /// quorum has had time to say so.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
-    pub const fn withdraw_consent(&mut self) {
-        self.reload.withdrawn = Some(self.now);
-    }
-
     /// Starts, monitors and stops those services of a group.
     pub(super) fn tend_everywhere(&mut self, id: GroupId) {
-        self.is_file_unconfirmed =
-            self.is_file_unconfirmed && !self.knows_active_settings(self.started);
-        if let Some(since) = self.reload.withdrawn {
-            let is_changing = self.engine.member().change.latest().is_some()
-                || self.reload.running != self.engine.config().digest;
-            let since = if is_changing { self.now } else { since };
-            self.reload.withdrawn = Some(since).filter(|since| !self.knows_active_settings(*since));
-        }
+        self.is_file_unconfirmed = self.is_file_unconfirmed && !self.knows_active_settings();
         self.want_everywhere(id);
         // In the active configuration, such a service may be one of a guarded group.
         let is_guarded = |group: &Group| group.config.guard != Guard::Address;
@@ -69,16 +54,15 @@ impl<E: Driven> Node<E> {
         let is_needed =
             group.everywhere.condemned().any(|name| up().any(|it| it.checks.needs(name)));
         if let Some(group) = self.groups.get_mut(id.index()) {
-            let may =
-                Allowed { start: !waits && self.reload.withdrawn.is_none(), stop: !is_needed };
+            let may = Allowed { start: !waits, stop: !is_needed };
             group.everywhere.tend(id, may, &mut self.out, self.now);
         }
     }
 
-    /// Returns whether a quorum has had time, `since` then, to object to this node's settings.
-    fn knows_active_settings(&self, since: Instant) -> bool {
+    /// Returns whether a quorum has had time to object to the settings that this node runs with.
+    fn knows_active_settings(&self) -> bool {
         let (config, member) = (self.engine.config(), self.engine.member());
-        self.now.since(since) >= config.timing.dead
+        self.now.since(self.started) >= config.timing.dead
             && config.quorum.is_met_by(member.peers.alive().with(config.me))
             && !member.change.is_new()
             && self.engine.settings_in_force().1

@@ -29,7 +29,7 @@ pub(super) struct Reload {
     pub(super) newer: Option<Box<Loaded>>,
     /// What is not in force.
     pub(super) waiting: Vec<Waiting>,
-    /// Why this node does not consent to the file yet.
+    /// What a change of services with `everywhere` waits for.
     pub(super) obstacle: Option<Obstacle>,
     /// Whether the file cannot follow the active configuration, not even after a stop.
     pub(super) is_unfit: bool,
@@ -84,7 +84,10 @@ impl Reload {
             }
             _ => needs.to_string(),
         };
-        let own = self.obstacle.as_ref().filter(|_| needs == Needs::Agreement);
+        let is_unread = matches!(engine.change_obstacle(), None | Some(ChangeObstacle::Unread(_)));
+        let own = self
+            .obstacle
+            .filter(|own| needs == Needs::Agreement && (is_unread || *own != Obstacle::Others));
         Some(PendingReport {
             file: self.options.file.display().to_string(),
             settings: self.waiting.iter().map(setting).collect(),

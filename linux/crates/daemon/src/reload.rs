@@ -79,7 +79,7 @@ impl Daemon {
         let (started, now) = (&self.node.everywhere.started, self.node.now);
         self.reload.waiting =
             self.agreement.take_up_own(file, started, Running { node, promises, now });
-        self.reload.obstacle.clone_from(&self.agreement.obstacle);
+        self.reload.obstacle = self.agreement.obstacle;
         self.adopt();
         if is_new {
             self.tell_taken_up();

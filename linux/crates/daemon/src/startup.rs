@@ -173,7 +173,6 @@ fn prepare(
     });
     let mut node = run_node((settings, me), core, witness_keys, quorum_disk, executor.logger, now);
     node.everywhere = Everywhere::new(&node.settings, left.instances, &mut node.core);
-    outset.tell_consent(&mut node.core);
     let mut daemon = Daemon {
         jobs,
         disk,

@@ -19,6 +19,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 
 pub use self::decisions::{Running, Unrecoverable};
+use self::former_everywhere::Consent;
 pub use self::former_everywhere::Obstacle;
 pub use self::loaded::{Loaded, Users};
 pub use self::numbered_config::{Known, Unfit};
@@ -73,16 +74,27 @@ pub struct Agreement {
     /// The digest that its file would have with a mark, and whether another server has given it
     /// one: under an earlier release, that may have had another witness or other services.
     marked: Option<(Digest, bool)>,
-    /// Why this node does not consent to its file yet.
+    consents: Vec<Consent>,
+    /// What a change of services with `everywhere` waits for.
     pub obstacle: Option<Obstacle>,
 }
 
 impl Agreement {
     /// Returns what the node `name` knows at its start.
     pub fn new(outset: Outset, name: &str, overshoot: Duration) -> Self {
-        let Outset { me, in_force, texts: spare, .. } = outset;
+        let Outset { me, in_force, texts: spare, consents, .. } = outset;
         let name = name.to_owned();
-        Self { me, name, overshoot, in_force, read: None, spare, marked: None, obstacle: None }
+        Self {
+            me,
+            name,
+            overshoot,
+            in_force,
+            read: None,
+            spare,
+            marked: None,
+            consents,
+            obstacle: None,
+        }
     }
 
     fn me(&self) -> (NodeId, &str) {
@@ -93,7 +105,14 @@ impl Agreement {
     fn keep(&mut self, known: &Known) {
         self.spare.retain(|text| text.digest != known.digest());
         self.spare.insert(0, known.text());
-        self.spare.truncate(count_fitting(&self.spare).max(SPARE_TEXTS));
+        let beyond =
+            self.spare.split_off(count_fitting(&self.spare).max(SPARE_TEXTS).min(self.spare.len()));
+        let needed: Vec<_> = beyond.into_iter().filter(|text| self.has_consented(text)).collect();
+        self.spare.extend(needed);
+    }
+
+    fn has_consented(&self, text: &Text) -> bool {
+        self.consents.iter().any(|consent| consent.digest == text.digest)
     }
 
     /// Returns the settings with which the parts of the daemon work, while the votes of the `next`
@@ -130,7 +149,9 @@ impl Agreement {
             others.extend((!is_listed && text.digest != self.in_force.digest()).then_some(text));
         }
         let beyond = others.split_off(count_fitting(&others));
-        let needed = beyond.into_iter().filter(|text| named.contains(&Some(text.digest)));
+        let needed = beyond
+            .into_iter()
+            .filter(|text| named.contains(&Some(text.digest)) || self.has_consented(text));
         let texts = [self.in_force.text()].into_iter().chain(others).chain(needed).collect();
         Agreed { record, read: LastRead { digest, epoch }, texts }
     }

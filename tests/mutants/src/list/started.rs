@@ -238,15 +238,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
-        "old-instance-of-a-removed-group-runs-on",
-        "A change that removes a group stops its services on every node first.",
-        &[Change {
-            file: "linux/crates/host/src/agreement/former_everywhere.rs",
-            find: "own.groups.iter_mut().filter(",
-            replace: "own.groups.iter_mut().take(0).filter(",
-        }],
-    ),
-    caught(
         "guarded-without-an-absent-node",
         "A service of every node is not guarded while a node is absent.",
         &[Change {
@@ -274,24 +265,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
-        "consent-withdrawn-by-a-reload",
-        "A node that has consented to a guard starts no instance by its own file.",
-        &[Change {
-            file: "core/node/src/node/agreement.rs",
-            find: "if before.needs_all_nodes &&",
-            replace: "if false && before.needs_all_nodes &&",
-        }],
-    ),
-    caught(
-        "consent-forgotten-with-the-daemon",
-        "Nor does it after a restart.",
-        &[Change {
-            file: "linux/crates/host/src/agreement/startup_config.rs",
-            find: "is_among(offered,",
-            replace: "is_among(offered.take(0),",
-        }],
-    ),
-    caught(
         "guarded-without-a-node-that-has-died",
         "A wish excuses no node that a change needs.",
         &[Change {
@@ -307,6 +280,60 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "linux/crates/host/src/config/change/moves.rs",
             find: "&& runs_everywhere(in_force, service);",
             replace: "&& false;",
+        }],
+    ),
+    caught(
+        "consent-withdrawn-by-a-reload",
+        "A node that has consented to a guard starts no instance by its own file.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: "is_calm && consent.digest",
+            replace: "(is_calm || true) && consent.digest",
+        }],
+    ),
+    caught(
+        "consent-forgotten-with-the-daemon",
+        "Nor does it after a restart.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/startup_config.rs",
+            find: "Consent::all_in(&texts,",
+            replace: "Consent::all_in(&texts[..0],",
+        }],
+    ),
+    caught(
+        "consent-void-without-a-node",
+        "Only all nodes together show that a change does not go on.",
+        &[Change {
+            file: "core/node/src/node/agreement.rs",
+            find: "!self.absent_nodes().is_empty()",
+            replace: "false",
+        }],
+    ),
+    caught(
+        "consent-before-it-is-saved",
+        "A node offers such a file only once it would remember that.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: "if is_offered ||",
+            replace: "if true || is_offered ||",
+        }],
+    ),
+    caught(
+        "holder-without-its-instance-stays",
+        "A group leaves a node that has stopped its service for a change.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: "(is_kept || is_removed)",
+            replace: "(is_kept && false || is_removed)",
+        }],
+    ),
+    caught(
+        "service-of-the-holder-waits-for-a-restart",
+        "A service that loses `everywhere` starts on the holder.",
+        &[Change {
+            file: "linux/crates/host/src/config/change/moves.rs",
+            find: "|| is_among(it.1, &former))",
+            replace: "|| is_among(it.1, &former[..0]))",
         }],
     ),
     caught(
@@ -377,8 +404,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A node without state starts nothing on every node before it knows the active settings.",
         &[Change {
             file: "core/node/src/node/everywhere.rs",
-            find: "start: !waits &&",
-            replace: "start: (waits || !waits) &&",
+            find: "start: !waits,",
+            replace: "start: waits || !waits,",
         }],
     ),
     caught(

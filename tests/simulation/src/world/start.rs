@@ -297,8 +297,7 @@ impl World {
         }
         self.leave_farewells(place, &engine);
         let node_config = self.node_config(number, &settings, config.me);
-        let mut node = Node::new(Unrecorded::new(engine), node_config, start);
-        outset.iter().for_each(|outset| outset.tell_consent(&mut node));
+        let node = Node::new(Unrecorded::new(engine), node_config, start);
         let recorded = self.hosts.at(place).instances.clone();
         let mut process = Box::new(Process::new(node, Arc::clone(&settings), recorded));
         self.open_links(place, &mut process);

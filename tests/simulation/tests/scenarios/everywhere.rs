@@ -202,6 +202,10 @@ fn it_is_not_guarded_without_a_node_and_runs_on_until_that_is_back() {
                 world.run_for(10_000 * MS);
                 assert!(world.runs_service(0, 0) && epoch(&world) == 1, "{}", world.told());
             }
+            world.kill(0);
+            world.start(0);
+            world.run_for(10_000 * MS);
+            assert!(world.runs_service(0, 0), "{}", world.told());
             world.start(1);
             expect_guarded(&mut world);
         }
@@ -252,29 +256,87 @@ fn if_that_stop_fails_its_successor_starts_and_nothing_becomes_guarded() {
     expect_guarded(&mut world);
 }
 
-#[test]
-fn a_node_that_has_consented_does_not_start_it_again_without_a_quorum() {
-    for delivery in [Delivery::Reloaded, Delivery::Saved] {
-        let mut world = on_every_node(&guarded());
-        world.apply(&Fault::Agent { host: 1, group: 0, manner: Manner::Late });
-        edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
-        world.run_for(guarded().stop_ms / 2 * MS);
-        while world.runs_service(1, 0) && world.now() < 100_000 * MS {
-            world.run_for(50);
-        }
-        for (from, to) in [(2, 0), (2, 1), (0, 2), (1, 2)] {
-            world.apply(&Fault::Cut { from, to, link: None });
-        }
-        world.run_for(10_000 * MS);
-        edit(&mut world, 2, Edit::Everywhere, delivery);
-        if delivery == Delivery::Saved {
-            world.crash(2);
-            world.start(2);
-        }
-        expect_guarded(&mut world);
-        world.apply(&Fault::Heal);
-        expect_guarded(&mut world);
+/// Lets the last node consent, and cuts it off just before the first begins the change.
+fn cut_off_after_consent(setup: &Setup, is_renamed: bool) -> World {
+    let (mut world, last) = (on_every_node(setup), setup.nodes - 1);
+    world.apply(&Fault::Agent { host: 0, group: 0, manner: Manner::Late });
+    if is_renamed {
+        edit(&mut world, 0, Edit::RenameGroup, Delivery::Saved);
     }
+    edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+    while world.engine(0).unwrap().wanted_settings().is_none() && world.now() < 100_000 * MS {
+        world.run_for(20);
+    }
+    for (from, to) in (0..last).flat_map(|other| [(other, last), (last, other)]) {
+        world.apply(&Fault::Cut { from, to, link: None });
+    }
+    world
+}
+
+#[test]
+fn a_node_that_has_consented_does_not_start_it_again_alone() {
+    for delivery in [None, Some(Delivery::Reloaded), Some(Delivery::Saved)] {
+        for is_renamed in [false, true] {
+            let mut world = cut_off_after_consent(&guarded(), is_renamed);
+            world.run_for(10_000 * MS);
+            delivery
+                .into_iter()
+                .for_each(|delivery| edit(&mut world, 2, Edit::Everywhere, delivery));
+            if delivery != Some(Delivery::Reloaded) {
+                world.crash(2);
+                world.start(2);
+            }
+            expect_guarded(&mut world);
+            world.apply(&Fault::Heal);
+            expect_guarded(&mut world);
+        }
+    }
+}
+
+#[test]
+fn nor_does_a_node_of_a_fenced_pair() {
+    let mut world = cut_off_after_consent(&fenced_pair(), false);
+    world.crash(1);
+    edit(&mut world, 1, Edit::Everywhere, Delivery::Saved);
+    world.run_for(10_000 * MS);
+    world.apply(&Fault::ResetStuck { stuck: true });
+    world.start(1);
+    world.run_for(30_000 * MS);
+    assert!(!world.runs_service(1, 0), "{}", world.told());
+    safe(&world);
+}
+
+#[test]
+fn a_node_that_cannot_save_its_consent_gives_none() {
+    let mut world = on_every_node(&guarded());
+    world.apply(&Fault::SaveFails { host: 2, span: 20_000 * MS });
+    edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+    world.run_for(15_000 * MS);
+    assert_eq!(epoch(&world), 1, "{}", world.told());
+    expect_guarded(&mut world);
+}
+
+#[test]
+fn a_holder_that_has_stopped_it_for_a_change_lets_another_node_serve() {
+    for guard in [Guard::Address, Guard::Stop] {
+        let mut world = on_every_node(&Setup { guard, ..guarded() });
+        let first = world.holder(0).unwrap();
+        edit(&mut world, first, Edit::Everywhere, Delivery::Reloaded);
+        world.run_for(10_000 * MS);
+        let holder = world.holder(0).unwrap();
+        assert!(holder != first && world.runs_service(holder, 0), "{}", world.told());
+    }
+}
+
+#[test]
+fn nothing_is_stopped_in_maintenance() {
+    let mut world = on_every_node(&guarded());
+    world.say(0, &AdminCommand::Maintain(None, Duration::from_millis(20_000)));
+    world.run_for(1000 * MS);
+    edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+    world.run_for(15_000 * MS);
+    assert!((0..3).all(|node| world.runs_service(node, 0)), "{}", world.told());
+    expect_guarded(&mut world);
 }
 
 #[test]
@@ -286,4 +348,8 @@ fn it_starts_again_if_the_change_is_taken_back_in_time() {
     edit(&mut world, 2, Edit::Everywhere, Delivery::Reloaded);
     world.run_for(10_000 * MS);
     assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{}", world.told());
+    [1, 2].into_iter().for_each(|node| world.crash(node));
+    world.start(2);
+    world.run_for(10_000 * MS);
+    assert!(world.runs_service(2, 0), "its consent is forgotten: {}", world.told());
 }

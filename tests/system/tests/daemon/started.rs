@@ -565,6 +565,33 @@ fn a_service_of_every_node_is_not_guarded_while_a_dead_daemon_has_left_it_runnin
 }
 
 #[test]
+fn a_node_remembers_that_it_has_consented_to_guarding_a_service_of_every_node() {
+    let (plain, everywhere) = ("'db']\nstop_timeout", "'db']\neverywhere = true\nstop_timeout");
+    let setup = pair("stop", "").with_group("mail", &["alpha", "beta"]);
+    with(setup.with_table("www", "stop", &service("web")), |trial| {
+        let agreed = |trial: &Trial| trial.status("alpha")["settings"].clone();
+        change(trial, &[[plain, everywhere]]);
+        trial.begin();
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
+        let _if_one_has_seen_the_other = fs::remove_file(path(trial, "twice"));
+        let before = agreed(trial)["epoch"].clone();
+        // The slow stop of the other group keeps the change open.
+        trial.write("web.waits", "busy");
+        trial.write("busy", "");
+        change(trial, &[[everywhere, plain], ["\"www\"", "\"site\""], ["\"mail\"", "\"post\""]]);
+        reload_both(trial);
+        trial.await_that("the change is under way", |trial| !agreed(trial)["change"].is_null());
+        trial.kill_all("beta");
+        remove(trial, "busy");
+        trial.await_that("the change is active", |trial| agreed(trial)["epoch"] != before);
+        trial.await_that("alpha runs it", |trial| exists(trial, "db.alpha"));
+        trial.lab().set_cables("beta", false);
+        trial.start_again("beta");
+        trial.expect_throughout(3000, "beta starts nothing", |trial| !exists(trial, "db.beta"));
+    });
+}
+
+#[test]
 fn a_group_that_comes_to_need_the_watchdog_gets_it() {
     let table = "[watchdog]\ndevice = { alpha = 'DIRECTORY/alpha.watchdog', \
                  beta = 'DIRECTORY/beta.watchdog' }\ntimeout = '2s'\n";

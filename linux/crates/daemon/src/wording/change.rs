@@ -28,7 +28,9 @@ pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Config) -> String {
             "it does not have the active configuration: see `lifesign why` there".to_owned()
         }
         ChangeObstacle::UnderWay => "another change is under way: see `lifesign status`".to_owned(),
-        ChangeObstacle::Unread(server) => format!("{} has not read the file", name(server)),
+        ChangeObstacle::Unread(server) => {
+            format!("{} has not read the file, or has not consented: see its status", name(server))
+        }
         ChangeObstacle::Absent(server) => format!(
             "{} is absent and has not consented: start it with this file, or give the file to \
              `lifesign apply`, which goes on without it",

@@ -56,8 +56,8 @@ impl Agreement {
                  first, run `lifesign restart {name}`, and then change its stop_timeout or the guard"
             )));
         }
-        if let Some(absent) = self.absent_for(file, node) {
-            return Err(Refusal::Said(absent.remedy(&self.in_force.numbered.settings)));
+        if let Some(obstacle) = self.too_early_for(file, node) {
+            return Err(Refusal::Said(obstacle.remedy(&self.in_force.numbered.settings)));
         }
         let candidate = file.candidate(self.me, self.overshoot).map_err(Refusal::Said)?;
         let obstacle = node.obstacle_to(self.in_force.compare(file), &candidate);
@@ -126,22 +126,16 @@ impl Agreement {
         let up = to.node.groups_that(Lifecycle::is_up);
         let has_removed_groups = self.in_force.forget_removed_groups(up);
         let is_withheld = file.as_ref().is_ok_and(|file| self.outlasting(file, to.node).is_some());
-        let absent = file.as_ref().ok().and_then(|file| self.absent_for(file, to.node));
-        // Nothing is stopped for a change that cannot end.
-        let merged = file.map(|file| match absent {
-            Some(_) => (file, vec![Waiting { what: "all of it".into(), needs: Needs::Agreement }]),
-            None => self.merge_own(file, to.node),
-        });
-        self.obstacle = absent.or_else(|| {
-            let (file, _) = merged.as_ref().ok()?;
-            former_everywhere::running(started, &self.in_force.agreed, &file.agreed)
-        });
-        let is_early = self.obstacle.is_some();
+        let merged = file.map(|file| self.merge_own(file, to.node));
+        self.obstacle =
+            merged.as_ref().ok().and_then(|(file, _)| self.step_towards(file, started, to.node));
+        let is_early = self.obstacle.is_some_and(Obstacle::holds_offer);
         let mut waiting = merged.iter().flat_map(|(_, waiting)| waiting);
-        let waits =
-            has_removed_groups || is_early || waiting.any(|it| it.needs == Needs::GroupStart);
+        let waits = has_removed_groups
+            || self.obstacle.is_some()
+            || waiting.any(|it| it.needs == Needs::GroupStart);
         to.node.handle(Input::WaitsForGroup(waits), to.now);
-        match merged {
+        let mut waiting = match merged {
             Ok((file, waiting)) if is_withheld => {
                 // No daemon can take it up while the group runs, so an earlier proposal ends too.
                 let mut withheld = self.in_force.compare(&file);
@@ -150,7 +144,7 @@ impl Agreement {
                 waiting.into_iter().filter(|waiting| waiting.needs < Needs::Agreement).collect()
             }
             Ok((file, waiting)) if is_early => {
-                // It is offered when the file is taken up again, after the stop or the return.
+                // It is offered when the file is taken up again, once that is over.
                 to.node.propose(self.in_force.compare(&file));
                 let agreed =
                     |part: Waiting| Waiting { needs: part.needs.min(Needs::Agreement), ..part };
@@ -158,7 +152,12 @@ impl Agreement {
             }
             Ok((file, waiting)) => self.propose(file, waiting, to),
             Err(whole_file) => vec![whole_file],
+        };
+        if self.obstacle == Some(Obstacle::Withdrawn) {
+            let what = "services with `everywhere`".to_owned();
+            waiting.push(Waiting { what, needs: Needs::Agreement });
         }
+        waiting
     }
 
     /// Activates this node's own part of its file. Returns the file to propose, and what waits.
@@ -171,7 +170,7 @@ impl Agreement {
         }
         let (own, moved) = moves::without_moves(&file.agreed, &self.in_force.agreed);
         let Change { mut settings, mut waiting } = self.change(&own, node, Change::new);
-        former_everywhere::give_up(&mut settings, &self.in_force.agreed, &file.agreed);
+        former_everywhere::keep(&mut settings, &self.in_force.agreed, &file.agreed);
         let needed = self.with_stop_time(&own, node);
         for (key, groups) in [("stop_timeout", &needed.longer), ("guard", &needed.uncovered)] {
             let groups = groups.iter().filter_map(|id| own.groups.get(id.index()));
@@ -192,11 +191,6 @@ impl Agreement {
         let needed = self.with_stop_time(&file.agreed, node);
         let group = needed.outlasting(self.in_force.compare(file).terms.restarted);
         group.filter(|_| file.digest() != self.in_force.digest()).map(str::to_owned)
-    }
-
-    /// Returns an absent node without which a file does not become active.
-    fn absent_for(&self, file: &Known, node: &Node<impl Driven>) -> Option<Obstacle> {
-        node.lacking_for(self.in_force.compare(file)).iter().next().map(Obstacle::Absent)
     }
 
     fn with_stop_time(&self, wanted: &Config, node: &Node<impl Driven>) -> WithStopTime {
@@ -300,6 +294,7 @@ impl Agreement {
         };
         let Change { settings, .. } = self.change(&known.numbered.settings, node, Change::agreed);
         (self.in_force, self.spare, self.marked) = (known, Vec::new(), None);
+        self.consents.clear();
         self.in_force.numbered.settings = settings;
         true
     }

@@ -5,10 +5,9 @@ use lifesign_core::engine::Engine;
 use lifesign_core::group::GroupSet;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_node::Node;
-use lifesign_node::engine::Driven;
 
-use super::{Known, Loaded, Unfit, former_everywhere, names};
+use super::former_everywhere::{self, Consent};
+use super::{Known, Loaded, Unfit, names};
 use crate::config::Config;
 use crate::config::change::{Change, Circumstances, moves};
 use crate::config::numbers::Numbers;
@@ -24,6 +23,7 @@ pub struct Outset {
     pub last_read: LastRead,
     /// The texts on the disk.
     pub texts: Vec<Text>,
+    pub(super) consents: Vec<Consent>,
     record: Option<Record>,
     is_empty: bool,
 }
@@ -47,7 +47,8 @@ impl Outset {
         let first = |record, is_empty| {
             let in_force = Known::first(file, (me, name)).map_err(Unstartable::File)?;
             let last_read = LastRead { digest: in_force.plain(), epoch: 0 };
-            Ok(Self { me, in_force, read: None, last_read, texts: Vec::new(), record, is_empty })
+            let (texts, consents) = (Vec::new(), Vec::new());
+            Ok(Self { me, in_force, read: None, last_read, texts, consents, record, is_empty })
         };
         let Agreed { record, read: last, texts } = match memory {
             Memory::Agreed(agreed) => *agreed,
@@ -84,6 +85,8 @@ impl Outset {
             }
             own => own.inspect(|own| take_own_part(&mut in_force, own, me.0)),
         };
+        let consents = Consent::all_in(&texts, &in_force);
+        former_everywhere::honour(&mut in_force.numbered.settings, &consents);
         let (running, own) = (&mut in_force.numbered.settings, file.settings.clone());
         (running.state_dir, running.control) = (own.state_dir, own.control);
         (running.key_file, running.enforcer) = (own.key_file, own.enforcer);
@@ -94,6 +97,7 @@ impl Outset {
             read,
             last_read,
             texts,
+            consents,
             record: Some(record),
             is_empty: false,
         })
@@ -108,16 +112,6 @@ impl Outset {
     pub fn longest_promise(&self) -> Duration {
         let all = [Some(&self.in_force), self.read.as_ref()].into_iter().flatten();
         all.map(|known| known.agreed.timing.longest_promise).max().unwrap_or_default()
-    }
-
-    /// Tells a new `node` if it may have consented to guarding a service with `everywhere`, by
-    /// another file than its present one.
-    pub fn tell_consent(&self, node: &mut Node<impl Driven>) {
-        let present = [Some(&self.in_force), self.read.as_ref()].map(|it| it.map(Known::digest));
-        let offered = self.texts.iter().filter(|text| !present.contains(&Some(text.digest)));
-        if former_everywhere::is_among(offered, &self.in_force.text()) {
-            node.withdraw_consent();
-        }
     }
 
     /// Tells a new `engine` what it has to know before anything else.
@@ -139,6 +133,7 @@ fn take_own_part(in_force: &mut Known, own: &Known, me: NodeId) {
         Circumstances { me, up: GroupSet::EMPTY, overshoot: Duration::ZERO, authorities: &[] };
     let (file, _) = moves::without_moves(&own.agreed, &in_force.agreed);
     in_force.numbered.settings = Change::new(&in_force.agreed, &file, &here).settings;
+    former_everywhere::keep(&mut in_force.numbered.settings, &in_force.agreed, &own.agreed);
 }
 
 /// Returns the number of the node `name`. One that is not in the `active` configuration takes a

@@ -13,7 +13,7 @@ use lifesign_node::everywhere::Command;
 use lifesign_node::service::Action;
 
 use self::started::StartedInstances;
-use crate::config::{Config, Service};
+use crate::config::{Config, Group, Service};
 use crate::node_config::{everywhere_fingerprint, everywhere_service};
 use crate::process::agent::convention::Convention;
 use crate::process::agent::{self, Call, ocf};
@@ -117,7 +117,7 @@ impl Everywhere {
 /// Returns the group that takes over an instance, or stops it before its successor starts.
 fn heir(instance: &Instance, settings: &Config) -> Option<GroupId> {
     let is_same = |service: &Service| service.program() == instance.service.program();
-    let by_program = || settings.groups().find(|(_, group)| group.everywhere.iter().any(is_same));
-    let other = || by_program().or_else(|| settings.groups().next()).map(|(id, _)| id);
-    settings.group(&instance.group).or_else(other)
+    let claim =
+        |group: &Group| (group.everywhere.iter().any(is_same), group.name == instance.group);
+    settings.groups().max_by_key(|(_, group)| claim(group)).map(|(id, _)| id)
 }

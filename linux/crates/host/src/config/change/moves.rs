@@ -38,19 +38,12 @@ pub fn has_other_keys(in_force: &Config, next: &Config) -> bool {
 /// with other disks or other keys for them.
 pub fn restarted_groups(in_force: &Config, next: &Config) -> GroupSet {
     let (lost, gained) = (only_in(in_force, next), only_in(next, in_force));
-    let is_among = |service: &Service, others: &[(&Group, &Service)]| {
-        others.iter().any(|(_, it)| it.name == service.name || it.program() == service.program())
-    };
     let is_guarded = |group: &Group| {
         let mut both = next.groups.iter().filter(|new| new.name == group.name).chain([group]);
         both.any(|group| group.guard != Guard::Address)
     };
     let losers = lost.iter().filter(|it| is_guarded(it.0) || is_among(it.1, &gained));
-    let everywhere = in_force
-        .groups
-        .iter()
-        .flat_map(|group| group.everywhere.iter().map(move |service| (group, service)));
-    let former: Vec<_> = everywhere.filter(|(_, old)| !runs_everywhere(next, old)).collect();
+    let former = former_everywhere(in_force, next);
     let gainers = gained.iter().filter(|it| is_among(it.1, &lost) || is_among(it.1, &former));
     let has_other_disks = |group: &&Group| {
         in_force.groups.iter().any(|old| old.name == group.name && old.disks().ne(group.disks()))
@@ -83,8 +76,24 @@ pub fn runs_everywhere(next: &Config, service: &Service) -> bool {
 /// Returns whether `next` guards a further service, and lacks one that runs on every node
 /// `in_force`. Whatever their names are, the two may be the same.
 pub fn guards_former_everywhere(in_force: &Config, next: &Config) -> bool {
-    let mut old = in_force.groups.iter().flat_map(|group| &group.everywhere);
-    old.any(|service| !runs_everywhere(next, service)) && guards_more(in_force, next)
+    !former_everywhere(in_force, next).is_empty() && guards_more(in_force, next)
+}
+
+/// Returns whether it does so, or runs such a service on the holder without a guard.
+pub fn gives_everywhere_to_holder(in_force: &Config, next: &Config) -> bool {
+    let former = former_everywhere(in_force, next);
+    guards_former_everywhere(in_force, next)
+        || only_in(next, in_force).iter().any(|(_, gained)| is_among(gained, &former))
+}
+
+/// Returns the services that run on every node `in_force`, and not by `next`.
+fn former_everywhere<'s>(in_force: &'s Config, next: &Config) -> Vec<(&'s Group, &'s Service)> {
+    let of = |group: &'s Group| group.everywhere.iter().map(move |service| (group, service));
+    in_force.groups.iter().flat_map(of).filter(|(_, old)| !runs_everywhere(next, old)).collect()
+}
+
+fn is_among(service: &Service, others: &[(&Group, &Service)]) -> bool {
+    others.iter().any(|(_, it)| it.name == service.name || it.program() == service.program())
 }
 
 /// Returns the services that their groups have in `these` settings and not in `those`.
