@@ -271,7 +271,7 @@ impl Everywhere {
         let failure = match judged {
             Judged::Good => return self.inherited.retain(|old| old.config.program != program),
             Judged::Failed(said) => said.unwrap_or_default(),
-            _ => String::new(),
+            Judged::Unmonitored => String::new(),
         };
         if let Some(old) = self.inherited.iter_mut().find(|old| old.config.program == program) {
             old.failure = Some(failure);

@@ -9,7 +9,6 @@ use lifesign_core::time::Duration;
 use lifesign_host::config::Config;
 use lifesign_host::process::commands::End;
 use lifesign_host::process::executor::message::Reply;
-use lifesign_host::process::leftovers::Leftover;
 use lifesign_host::process::sweeps::{Order, Report, Sweeps};
 use lifesign_node::config::Config as NodeConfig;
 use lifesign_node::first_sweep::Swept;
@@ -18,6 +17,7 @@ use lifesign_os::log::{Level, Logger};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use super::jobs::{Job, Jobs, Work};
+use super::leftovers::Left;
 use super::stop_time::longest_end;
 use super::wording;
 
@@ -29,12 +29,12 @@ use super::wording;
 pub(super) fn sweep(
     (settings, config, me): (&Config, &NodeConfig, NodeId),
     reserved: Token,
-    left: &[Leftover],
+    left: &Left,
     jobs: &mut Jobs,
     logger: &Logger,
 ) -> Result<Swept, String> {
     let name = |group: GroupId, service| settings.service_name(group, service);
-    let mut sweeps = Sweeps::new(config, me, reserved, left);
+    let mut sweeps = Sweeps::new(config, me, reserved, &left.services);
     let handle = |sweeps: &mut Sweeps, part, end: Option<End<'_>>| {
         if let Some(Report { command, fate }) = sweeps.handle(part, end, settings) {
             let text = wording::swept(&name(command.group, command.service), fate);

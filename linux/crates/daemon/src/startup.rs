@@ -157,14 +157,12 @@ fn prepare(
     let quorum_disk = QuorumDisk::start([&file, &outset.in_force.file])?;
     let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());
     notifier.iter_mut().for_each(|it| _ = it.extend(first_sweep::longest(&settings)));
-    let swept =
-        first_sweep::sweep((&settings, &own, me), disk.reserved, &left.services, &mut jobs, logger);
+    let swept = first_sweep::sweep((&settings, &own, me), disk.reserved, &left, &mut jobs, logger);
     let mut start = with_saved(Start::new(swept.map_err(refused)?), &disk, &outset);
     start.watchdog = watchdog.open(&settings, me);
-    let now = clock::now();
+    let (now, texts) = (clock::now(), Texts::new(&settings, &keyring));
     let reachability = Reachability::new(links, (&settings, me), &keyring, now)
         .map_err(failed("prepare to ping"))?;
-    let texts = Texts::new(&settings, &keyring);
     let companions = Companions::new((&settings, me), &keyring, (watchdog, notifier), now);
     let core = make_node(recorder, &settings, (own, start), || {
         let mut engine = Engine::new(config, keyring, boot, disk.reserved, now);

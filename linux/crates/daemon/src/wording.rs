@@ -12,6 +12,7 @@ pub(super) mod replication;
 
 use lifesign_core::group::GroupId;
 use lifesign_node::alert::Alert as Kind;
+use lifesign_node::config::Fingerprint;
 use lifesign_node::effect::{Job, News};
 use lifesign_node::everywhere::Trouble;
 use lifesign_node::reload::Restart;
@@ -60,6 +61,18 @@ fn trouble(name: &str, trouble: Trouble, said: &str) -> String {
     }
 }
 
+/// Returns the same of a service that runs on every node.
+fn everywhere(program: Fingerprint, what: Trouble, said: &str, node: &Node) -> String {
+    let text = trouble(&node.everywhere.name(program), what, said);
+    match node.everywhere.started.id(program).filter(|_| what == Trouble::Unstopped) {
+        Some(id) => {
+            let file = id.pattern(&node.settings);
+            format!("{text}; if its stop can never succeed, remove {} first", file.display())
+        }
+        None => text,
+    }
+}
+
 /// Returns the text of an alert, of which a program has `said` this.
 #[deny(clippy::wildcard_enum_match_arm, reason = "no alert may be dropped")]
 fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
@@ -69,12 +82,7 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         Kind::ServiceUnanswered(id, at) => trouble(&service(id, at), Trouble::Unanswered, said),
         Kind::ServiceUnmonitored(id, at) => trouble(&service(id, at), Trouble::Unmonitored, said),
         Kind::ServiceDegraded(id, at) => trouble(&service(id, at), Trouble::Degraded, said),
-        Kind::Everywhere(program, it @ Trouble::Unstopped) => format!(
-            "{}; if its stop can never succeed, remove {} first",
-            trouble(&node.everywhere.name(program), it, said),
-            node.everywhere.started.id(program)?.pattern(&node.settings).display()
-        ),
-        Kind::Everywhere(program, it) => trouble(&node.everywhere.name(program), it, said),
+        Kind::Everywhere(program, it) => everywhere(program, it, said, node),
         Kind::Stray(group, at) => format!("{STRAY}: {}", service(group, at)),
         Kind::RunsTwice(group, at) => format!("{} {RUNS_TWICE}", service(group, at)),
         Kind::ServiceRestarted(group, at) => failures::restarted(group, at, node)?,

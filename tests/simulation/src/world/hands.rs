@@ -75,7 +75,7 @@ impl World {
 }
 
 impl Host {
-    /// Returns the program of a guarded service without a replica, if this is a standby of its group.
+    /// Returns the program of a guarded service without a replica, on a standby of its group.
     fn idle_program(&self, group: u8) -> Option<ProgramId> {
         let (process, id) = (self.process()?, self.ids[usize::from(group)]?);
         let written = process.settings.groups.get(id.index())?;

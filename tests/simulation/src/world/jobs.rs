@@ -128,7 +128,7 @@ impl World {
                 }
                 Reply::Recorded(group) => process.started.handle_saved(group, None, now),
                 Reply::RecordedInstance(id) => {
-                    process.everywhere.started.handle_saved(id, None, now)
+                    process.everywhere.started.handle_saved(id, None, now);
                 }
                 Reply::Watchdog { orders, is_counting } => {
                     let device = process.keeper.device(orders, is_counting);

@@ -464,8 +464,8 @@ impl World {
         self.show(place, id.group());
     }
 
-    /// Returns whether a server must not start a program that runs elsewhere. A node that has missed
-    /// the change is no excuse if it ran the program with `everywhere`.
+    /// Returns whether a server must not start a program that runs elsewhere. A node that has
+    /// missed the change is no excuse if it ran the program with `everywhere`.
     fn is_guarded(&self, number: u8, id: ProgramId) -> bool {
         let Some(own) = self.hosts.get(number).and_then(|host| host.files.as_ref()) else {
             return false;

@@ -552,6 +552,8 @@ fn a_service_of_every_node_is_not_guarded_while_a_dead_daemon_has_left_it_runnin
         let is_told = |trial: &Trial| trial.alert_says("beta", AlertKind::ServiceFailed, "www/db");
         trial.await_that("the failed stop is told", is_told);
         trial.expect_throughout(1000, "the change waits", |trial| epoch(trial) == before);
+        // Its monitor has failed, so beta has started it again, as the active configuration says.
+        remove(trial, "twice");
         remove(trial, "hangs");
         for name in ["beta", "alpha"] {
             trial.kill_all(name);
@@ -561,6 +563,33 @@ fn a_service_of_every_node_is_not_guarded_while_a_dead_daemon_has_left_it_runnin
         trial.await_that("one runs it", |trial| {
             exists(trial, "db.alpha") != exists(trial, "db.beta")
         });
+    });
+}
+
+#[test]
+fn a_service_of_every_node_that_has_left_the_file_is_stopped_by_the_next_daemon() {
+    with(pair("address", ""), |trial| {
+        change(trial, &[["stop_timeout", "everywhere = true\nstop_timeout"]]);
+        trial.begin();
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
+        trial.kill_all("beta");
+        change(trial, &[["'db']", "'new']"]]);
+        trial.write_script("service", &SCRIPT.replace("stop) ", "stop) [ -e stuck ] && exit 1; "));
+        trial.write("stuck", "");
+        trial.start_again("beta");
+        let file = "beta.control.started/*.everywhere.0";
+        trial.await_that("it is told", |trial| {
+            trial.alert_says("beta", AlertKind::ServiceFailed, file)
+        });
+        trial.await_that("its successor runs", |trial| exists(trial, "new.beta"));
+        remove(trial, "stuck");
+        trial.kill_all("beta");
+        trial.start_again("beta");
+        trial.await_that("it has stopped", |trial| !exists(trial, "db.beta"));
+        assert!(exists(trial, "new.beta"));
+        trial.stop("beta");
+        assert_eq!(fs::read_dir(path(trial, "beta.control.started")).unwrap().count(), 0);
+        let _if_one_has_seen_the_other = fs::remove_file(path(trial, "twice"));
     });
 }
 

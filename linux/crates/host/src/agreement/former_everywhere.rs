@@ -122,7 +122,7 @@ impl Agreement {
             facts.in_maintenance.contains(id) && group.everywhere.iter().any(is_lost)
         });
         let absent = facts.absent.iter().next().map(Obstacle::Absent);
-        let obstacle = absent.or(is_worked_on.then_some(Obstacle::Maintenance));
+        let obstacle = absent.or_else(|| is_worked_on.then_some(Obstacle::Maintenance));
         obstacle.filter(|_| self.in_force.compare(file).needs_all_nodes())
     }
 

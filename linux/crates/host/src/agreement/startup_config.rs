@@ -87,20 +87,9 @@ impl Outset {
         };
         let consents = Consent::all_in(&texts, &in_force);
         former_everywhere::honour(&mut in_force.numbered.settings, &consents);
-        let (running, own) = (&mut in_force.numbered.settings, file.settings.clone());
-        (running.state_dir, running.control) = (own.state_dir, own.control);
-        (running.key_file, running.enforcer) = (own.key_file, own.enforcer);
-        let last_read = LastRead { digest, epoch };
-        Ok(Self {
-            me: me.0,
-            in_force,
-            read,
-            last_read,
-            texts,
-            consents,
-            record: Some(record),
-            is_empty: false,
-        })
+        take_start_keys(&mut in_force.numbered.settings, file.settings.clone());
+        let (me, last_read, record) = (me.0, LastRead { digest, epoch }, Some(record));
+        Ok(Self { me, in_force, read, last_read, texts, consents, record, is_empty: false })
     }
 
     /// Returns the settings that the parts of the daemon begin with.
@@ -125,6 +114,12 @@ impl Outset {
         engine.agree_from_first_meeting(self.in_force.terms(), self.record.is_some());
         engine.set_names(names(&self.running(), self.me));
     }
+}
+
+/// Gives the `running` settings those keys of the `own` file that only a start can take.
+fn take_start_keys(running: &mut Config, own: Config) {
+    (running.state_dir, running.control) = (own.state_dir, own.control);
+    (running.key_file, running.enforcer) = (own.key_file, own.enforcer);
 }
 
 /// Gives the settings `in_force` what the server `me` has for itself in its `own` file.
