@@ -9,6 +9,7 @@
 //! the reload of a changed file while it is absent.
 
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use lifesign_core::change::Digest;
 use lifesign_core::engine::{Terms, Wish};
@@ -94,9 +95,13 @@ pub enum Restart {
 /// What a node's consent to a file that needs all nodes depends on. If the host has said that the
 /// file [waits](crate::input::Input::WaitsForGroup), it is taken up again whenever this changes.
 #[cfg_attr(not(feature = "__internal"), doc(hidden))]
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct ConsentFacts {
+    /// What other nodes offer.
+    pub proposed: Vec<Digest>,
+    /// Whether all members could take part in a change.
+    pub(crate) can_change: bool,
     /// The nodes that are absent.
     pub absent: NodeSet,
     /// The groups that are in maintenance.
@@ -145,8 +150,8 @@ pub(crate) struct Reload {
     pub(crate) wish: Option<Wish>,
     /// Whether the disk may lack the text of the configuration in force.
     pub(crate) lacks_text: bool,
-    /// What the host had to go by at the last look.
-    pub(crate) facts: ConsentFacts,
+    /// What the host had to go by at the last look, while its file waits.
+    pub(crate) facts: Option<ConsentFacts>,
     /// When it was last not [calm](ConsentFacts::is_calm).
     pub(crate) stirred: Instant,
 }

@@ -89,7 +89,11 @@ impl<E: Driven> Node<E> {
     #[must_use]
     pub fn consent_facts(&self) -> ConsentFacts {
         let is_worked_on = |id: &GroupId| self.engine.maintenance_end(*id).is_some();
+        let member = self.engine.member();
+        let proposed = member.peers.all_settings().filter_map(|(_, told)| told.next);
         ConsentFacts {
+            proposed: proposed.map(|next| next.digest).collect(),
+            can_change: member.can_change(self.now),
             absent: self.absent_nodes(),
             in_maintenance: self.ids().filter(is_worked_on).collect(),
             is_saved: self.has_saved_settings(),
@@ -244,7 +248,7 @@ impl<E: Driven> Node<E> {
     pub fn save_texts(&mut self) {
         if self.engine.has_agreed() {
             // The end of the write is news, however soon it comes.
-            self.reload.facts.is_saved = false;
+            self.reload.facts.iter_mut().for_each(|facts| facts.is_saved = false);
             self.save(Save::Record(self.engine.member().change.record()));
         }
     }
@@ -261,11 +265,11 @@ impl<E: Driven> Node<E> {
         if self.is_stirred() {
             self.reload.stirred = self.now;
         }
-        let facts = self.consent_facts();
-        let has_changed = core::mem::replace(&mut self.reload.facts, facts) != facts;
-        if has_changed && self.reload.waits_for_group {
+        let facts = self.reload.waits_for_group.then(|| self.consent_facts());
+        if facts.is_some() && facts != self.reload.facts {
             self.out.push(Effect::TakeUp { is_new: false });
         }
+        self.reload.facts = facts;
         let is_other = !self.engine.with_other_witness().is_empty();
         self.other_witness = self.other_witness.or(Some(self.now)).filter(|_| is_other);
         self.reload.lacks_text = !self.engine.settings_in_force().1

@@ -91,7 +91,7 @@ impl Reload {
         Some(PendingReport {
             file: self.options.file.display().to_string(),
             settings: self.waiting.iter().map(setting).collect(),
-            remedy: own.map_or(remedy, |obstacle| obstacle.remedy(&node.settings)),
+            remedy: own.and_then(|obstacle| obstacle.remedy(&node.settings)).unwrap_or(remedy),
         })
     }
 }

@@ -287,8 +287,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A node that has consented to a guard starts no instance by its own file.",
         &[Change {
             file: "linux/crates/host/src/agreement/former_everywhere.rs",
-            find: "is_calm && consent.digest",
-            replace: "(is_calm || true) && consent.digest",
+            find: "is_calm && Some(consent.digest)",
+            replace: "(is_calm || true) && Some(consent.digest)",
         }],
     ),
     caught(
@@ -314,8 +314,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A node offers such a file only once it would remember that.",
         &[Change {
             file: "linux/crates/host/src/agreement/former_everywhere.rs",
-            find: "if is_offered ||",
-            replace: "if true || is_offered ||",
+            find: "let is_saved = is_offered ||",
+            replace: "let is_saved = true || is_offered ||",
         }],
     ),
     caught(
@@ -334,6 +334,33 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "linux/crates/host/src/config/change/moves.rs",
             find: "|| is_among(it.1, &former))",
             replace: "|| is_among(it.1, &former[..0]))",
+        }],
+    ),
+    caught(
+        "earlier-offer-is-a-consent",
+        "An offer ends if a text with its digest needs a stop first.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: "if offered.is_some() &&",
+            replace: "if false && offered.is_some() &&",
+        }],
+    ),
+    caught(
+        "outdated-file-stops-an-instance",
+        "A file that the cluster has left behind stops nothing.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: "if !is_wanted =>",
+            replace: "if !is_wanted && false =>",
+        }],
+    ),
+    caught(
+        "past-proposal-is-a-consent",
+        "Nor does a proposal that was taken back long ago.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: "if is_added &&",
+            replace: "if false && is_added &&",
         }],
     ),
     caught(

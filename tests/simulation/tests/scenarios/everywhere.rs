@@ -329,6 +329,50 @@ fn a_holder_that_has_stopped_it_for_a_change_lets_another_node_serve() {
 }
 
 #[test]
+fn an_outdated_file_stops_nothing_until_another_node_wants_it() {
+    let mut world = World::running(guarded(), 1);
+    world.crash(2);
+    world.run_for(10_000 * MS);
+    edit(&mut world, 0, Edit::Everywhere, Delivery::Applied);
+    world.run_for(10_000 * MS);
+    world.start(2);
+    world.run_for(10_000 * MS);
+    assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{}", world.told());
+    (0..2).for_each(|host| edit(&mut world, host, Edit::Everywhere, Delivery::Reloaded));
+    expect_guarded(&mut world);
+}
+
+#[test]
+fn an_earlier_offer_with_the_same_digest_is_no_consent() {
+    let mut world = on_every_node(&guarded());
+    edit(&mut world, 2, Edit::AddService, Delivery::Reloaded);
+    world.run_for(1000 * MS);
+    assert!(world.engine(2).unwrap().wanted_settings().is_some(), "{}", world.told());
+    world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::FailStop });
+    edit(&mut world, 2, Edit::RemoveService, Delivery::ReloadedOnAll);
+    world.run_for(20_000 * MS);
+    assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{}", world.told());
+}
+
+#[test]
+fn nor_is_a_proposal_that_was_taken_back_before_the_service_was_there() {
+    let mut world = World::running(Setup { groups: 2, ..guarded() }, 1);
+    edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+    for _ in 0..2 {
+        world.run_for(10_000 * MS);
+        let delivery = Delivery::Reloaded;
+        world.apply(&Fault::Edit { host: 2, group: 1, edit: Edit::RenameService, delivery });
+    }
+    world.run_for(10_000 * MS);
+    edit(&mut world, 2, Edit::Successor, Delivery::Reloaded);
+    world.run_for(10_000 * MS);
+    [1, 2].into_iter().for_each(|node| world.crash(node));
+    world.start(2);
+    world.run_for(10_000 * MS);
+    assert!(world.runs_service(2, 0), "{}", world.told());
+}
+
+#[test]
 fn nothing_is_stopped_in_maintenance() {
     let mut world = on_every_node(&guarded());
     world.say(0, &AdminCommand::Maintain(None, Duration::from_millis(20_000)));

@@ -56,8 +56,9 @@ impl Agreement {
                  first, run `lifesign restart {name}`, and then change its stop_timeout or the guard"
             )));
         }
-        if let Some(obstacle) = self.too_early_for(file, node) {
-            return Err(Refusal::Said(obstacle.remedy(&self.in_force.numbered.settings)));
+        let early = self.too_early_for(file, node);
+        if let Some(why) = early.and_then(|early| early.remedy(&self.in_force.numbered.settings)) {
+            return Err(Refusal::Said(why));
         }
         let candidate = file.candidate(self.me, self.overshoot).map_err(Refusal::Said)?;
         let obstacle = node.obstacle_to(self.in_force.compare(file), &candidate);
@@ -121,14 +122,14 @@ impl Agreement {
         &mut self,
         file: Result<Known, Waiting>,
         started: &StartedInstances,
-        to: Running<'_, impl Driven>,
+        mut to: Running<'_, impl Driven>,
     ) -> Vec<Waiting> {
         let up = to.node.groups_that(Lifecycle::is_up);
         let has_removed_groups = self.in_force.forget_removed_groups(up);
         let is_withheld = file.as_ref().is_ok_and(|file| self.outlasting(file, to.node).is_some());
         let merged = file.map(|file| self.merge_own(file, to.node));
         self.obstacle =
-            merged.as_ref().ok().and_then(|(file, _)| self.step_towards(file, started, to.node));
+            merged.as_ref().ok().and_then(|(file, _)| self.step_towards(file, started, &mut to));
         let is_early = self.obstacle.is_some_and(Obstacle::holds_offer);
         let mut waiting = merged.iter().flat_map(|(_, waiting)| waiting);
         let waits = has_removed_groups
@@ -146,9 +147,10 @@ impl Agreement {
             Ok((file, waiting)) if is_early => {
                 // It is offered when the file is taken up again, once that is over.
                 to.node.propose(self.in_force.compare(&file));
-                let agreed =
-                    |part: Waiting| Waiting { needs: part.needs.min(Needs::Agreement), ..part };
-                waiting.into_iter().map(agreed).collect()
+                let is_outdated = self.obstacle == Some(Obstacle::Outdated);
+                let needs = if is_outdated { Needs::Outdated } else { Needs::Agreement };
+                let settle = |part: Waiting| Waiting { needs: part.needs.min(needs), ..part };
+                waiting.into_iter().map(settle).collect()
             }
             Ok((file, waiting)) => self.propose(file, waiting, to),
             Err(whole_file) => vec![whole_file],
@@ -177,17 +179,17 @@ impl Agreement {
             let what = groups.map(|group| format!("group {}: {key}", group.name));
             waiting.extend(what.map(|what| Waiting { what, needs: Needs::GroupStart }));
         }
-        let in_force = &mut self.in_force;
-        in_force.numbered.settings = settings;
+        self.in_force.numbered.settings = settings;
         waiting.extend(moved.into_iter().map(|what| Waiting { what, needs: Needs::RestartOfEach }));
-        if file.digest() == in_force.digest() {
-            (in_force.agreed, in_force.file) = (file.agreed.clone(), file.file.clone());
+        if file.digest() == self.in_force.digest() {
+            self.forget_texts_before(&file.agreed, node);
+            (self.in_force.agreed, self.in_force.file) = (file.agreed.clone(), file.file.clone());
         }
         (file, waiting)
     }
 
     /// Returns the name of a group whose services here would outlast the promise of a changed file.
-    fn outlasting(&self, file: &Known, node: &Node<impl Driven>) -> Option<String> {
+    pub(super) fn outlasting(&self, file: &Known, node: &Node<impl Driven>) -> Option<String> {
         let needed = self.with_stop_time(&file.agreed, node);
         let group = needed.outlasting(self.in_force.compare(file).terms.restarted);
         group.filter(|_| file.digest() != self.in_force.digest()).map(str::to_owned)

@@ -16,8 +16,9 @@ use lifesign_core::change::Digest;
 use lifesign_core::node::NodeId;
 use lifesign_node::Node;
 use lifesign_node::engine::Driven;
+use lifesign_node::reload::{File, Proposal};
 
-use super::{Agreement, Known};
+use super::{Agreement, Known, Running};
 use crate::config::change::moves;
 use crate::config::{Config, Service};
 use crate::process::everywhere::started::StartedInstances;
@@ -26,6 +27,10 @@ use crate::state::active_config::Text;
 /// What such a change waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Obstacle {
+    /// The running nodes cannot make the change, for a reason that is told elsewhere.
+    Impossible,
+    /// The file is older than the active configuration, and no other node wants it.
+    Outdated,
     /// This node is absent.
     Absent(NodeId),
     Maintenance,
@@ -40,18 +45,20 @@ pub enum Obstacle {
 }
 
 impl Obstacle {
-    /// Returns whether this node does not offer its file.
+    /// Returns whether this is why the node does not offer its file.
     pub(super) const fn holds_offer(self) -> bool {
-        !matches!(self, Self::Others | Self::Withdrawn)
+        !matches!(self, Self::Impossible | Self::Others | Self::Withdrawn)
     }
 
-    /// Says what it is and what to do, with the names of the active `settings`.
-    pub fn remedy(self, settings: &Config) -> String {
+    /// Says what it is and what to do, with the names of the active `settings`, unless the
+    /// usual words on a waiting file do.
+    pub fn remedy(self, settings: &Config) -> Option<String> {
         let rest = match self {
             Self::Absent(node) => &format!(
                 "{} is absent: start lifesign there, or first remove that node in a change of its own",
                 settings.name_of(node)
             ),
+            Self::Impossible | Self::Outdated => return None,
             Self::Maintenance => "end the maintenance of its group",
             Self::Running => "it has yet to stop on this node",
             Self::Unsaved => "this node has yet to save its consent in state_dir",
@@ -59,17 +66,19 @@ impl Obstacle {
                 "each node has to read this file and stop it: see `lifesign status` on the others"
             }
             Self::Withdrawn => {
-                return "this node has consented to a file that may guard them, so they start only \
+                return Some(
+                    "this node has consented to a file that may guard them, so they start only \
                         when all nodes are present, or the absent ones are removed"
-                    .to_owned();
+                        .to_owned(),
+                );
             }
         };
-        format!("this file may guard a service that runs with `everywhere`; {rest}")
+        Some(format!("this file may guard a service that runs with `everywhere`; {rest}"))
     }
 }
 
 /// A file of that kind to which this node may have consented since the last change.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Consent {
     pub(super) digest: Digest,
     settings: Config,
@@ -126,51 +135,91 @@ impl Agreement {
         obstacle.filter(|_| self.in_force.compare(file).needs_all_nodes())
     }
 
+    /// Returns that, or why the nodes are not going to agree on it anyway.
+    fn hindrance(&self, file: &Known, node: &mut Node<impl Driven>) -> Option<Obstacle> {
+        let compared = Some(self.in_force.compare(file)).filter(File::needs_all_nodes)?;
+        if self.outlasting(file, node).is_some() {
+            return Some(Obstacle::Impossible);
+        }
+        let is_wanted = node.consent_facts().proposed.contains(&file.digest());
+        let proposal = node.propose(compared);
+        match proposal {
+            Proposal::Offer { is_outdated: true, .. } if !is_wanted => Some(Obstacle::Outdated),
+            Proposal::Offer { .. } => self.too_early_for(file, node),
+            _ => self.too_early_for(file, node).or(Some(Obstacle::Impossible)),
+        }
+    }
+
     /// Takes the next step for a `file` whose own part is active, and returns what is waited for.
     pub(super) fn step_towards(
         &mut self,
         file: &Known,
         started: &StartedInstances,
-        node: &mut Node<impl Driven>,
+        to: &mut Running<'_, impl Driven>,
     ) -> Option<Obstacle> {
-        self.forget_consents(file.digest(), node);
-        let early = self.too_early_for(file, node);
+        let hindrance = self.hindrance(file, to.node);
+        self.forget_consents(hindrance.is_none().then(|| file.digest()), to.node);
         let needs_all_nodes = self.in_force.compare(file).needs_all_nodes();
         let (active, own) = (&self.in_force.agreed, &mut self.in_force.numbered.settings);
-        if early.is_none() && moves::gives_everywhere_to_holder(active, &file.agreed) {
+        if hindrance.is_none() && moves::gives_everywhere_to_holder(active, &file.agreed) {
             give_up(own, &file.agreed);
         }
         let is_withheld = honour(own, &self.consents);
         let is_running = moves::guards_more(active, &file.agreed)
             && started.running().any(|old| !moves::runs_everywhere(&file.agreed, &old.service));
-        if early.is_some() || is_running {
-            return early.or(Some(Obstacle::Running));
-        } else if !needs_all_nodes {
+        let obstacle = hindrance.or_else(|| is_running.then_some(Obstacle::Running));
+        if obstacle.is_none() && !needs_all_nodes {
             return is_withheld.then_some(Obstacle::Withdrawn);
         }
-        if self.consents.iter().all(|consent| consent.digest != file.digest()) {
-            self.consents.push(Consent { digest: file.digest(), settings: file.agreed.clone() });
-            self.keep(file);
-            node.save_texts();
+        // A digest leaves out the services of every node, so another text may have been offered.
+        let offered = self.read.as_ref().filter(|read| read.digest() == file.digest());
+        let is_offered = offered.is_some_and(|read| read.file.source == file.file.source);
+        if offered.is_some() && (obstacle.is_some() || !is_offered) {
+            self.withdraw(to);
         }
-        let is_offered = self.read.as_ref().is_some_and(|read| read.digest() == file.digest());
-        Some(if is_offered || node.consent_facts().is_saved {
-            Obstacle::Others
-        } else {
-            Obstacle::Unsaved
+        obstacle.or_else(|| {
+            self.save_consent(file, to.node);
+            let is_saved = is_offered || to.node.consent_facts().is_saved;
+            Some(if is_saved { Obstacle::Others } else { Obstacle::Unsaved })
         })
     }
 
+    /// Offers the active configuration again, unless the change is under way.
+    fn withdraw(&mut self, to: &mut Running<'_, impl Driven>) {
+        let epoch = to.node.engine().settings_in_force().0.epoch;
+        let to = Running { node: to.node, promises: to.promises, now: to.now };
+        let _it_has_room = self.offer(self.in_force.clone(), Some(epoch), to);
+    }
+
+    fn save_consent(&mut self, file: &Known, node: &mut Node<impl Driven>) {
+        let consent = Consent { digest: file.digest(), settings: file.agreed.clone() };
+        if !self.consents.contains(&consent) {
+            self.consents.push(consent);
+            self.keep(file);
+            node.save_texts();
+        }
+    }
+
     /// Forgets the consents on which no change can rest any more, except to the `present` file.
-    fn forget_consents(&mut self, present: Digest, node: &mut Node<impl Driven>) {
+    fn forget_consents(&mut self, present: Option<Digest>, node: &mut Node<impl Driven>) {
         let is_calm = node.consent_facts().is_calm;
         let (void, valid): (Vec<_>, _) = mem::take(&mut self.consents)
             .into_iter()
-            .partition(|consent| is_calm && consent.digest != present);
+            .partition(|consent| is_calm && Some(consent.digest) != present);
         self.consents = valid;
         if !void.is_empty() {
             self.spare.retain(|text| void.iter().all(|consent| consent.digest != text.digest));
             node.save_texts();
+        }
+    }
+
+    /// Forgets the texts of past proposals, if a `file` that is active at once adds a service of
+    /// every node. They lack that, and the next daemon would take them for consents.
+    pub(super) fn forget_texts_before(&mut self, file: &Config, node: &Node<impl Driven>) {
+        let mut all = file.groups.iter().flat_map(|group| &group.everywhere);
+        let is_added = all.any(|service| !moves::runs_everywhere(&self.in_force.agreed, service));
+        if is_added && node.consent_facts().is_calm {
+            self.spare.clear();
         }
     }
 }
