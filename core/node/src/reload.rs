@@ -161,3 +161,20 @@ impl Reload {
         self.awaits_keys || self.reading != Reading::Nothing
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use lifesign_core::node::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn no_wish_leaves_out_a_node_that_a_file_needs() {
+        let without = Wish::Without(NodeId::new(1).into_iter().collect());
+        let file = File { needs_all_nodes: true, ..File::default() };
+        let all = Wish::Without(NodeSet::EMPTY);
+        let limited = [without, Wish::Living, Wish::Consent].map(|wish| file.limit(wish));
+        assert_eq!(limited, [all, all, Wish::Consent]);
+        assert_eq!(File::default().limit(without), without);
+    }
+}

@@ -163,9 +163,9 @@ fn on_every_node(setup: &Setup) -> World {
     world
 }
 
-/// Demands that the service is guarded again and runs once.
+/// Demands that the service has lost `everywhere` and runs once.
 #[track_caller]
-fn expect_guarded(world: &mut World) {
+fn expect_once(world: &mut World) {
     world.run_for(30_000 * MS);
     let running = (0..3).filter(|node| world.runs_service(*node, 0));
     assert_eq!((epoch(world), running.count()), (2, 1), "{}", world.told());
@@ -184,7 +184,7 @@ fn one_that_becomes_guarded_has_stopped_on_all_nodes_before_the_change_ends() {
             edit(&mut world, 0, Edit::Everywhere, delivery);
             world.run_for(guarded().stop_ms / 2 * MS);
             assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{}", world.told());
-            expect_guarded(&mut world);
+            expect_once(&mut world);
         }
     }
 }
@@ -207,7 +207,7 @@ fn it_is_not_guarded_without_a_node_and_runs_on_until_that_is_back() {
             world.run_for(10_000 * MS);
             assert!(world.runs_service(0, 0), "{}", world.told());
             world.start(1);
-            expect_guarded(&mut world);
+            expect_once(&mut world);
         }
     }
 }
@@ -233,7 +233,7 @@ fn one_that_was_changed_while_the_daemon_was_dead_is_stopped_as_it_was_started()
     world.start(2);
     world.run_for(10_000 * MS);
     edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
-    expect_guarded(&mut world);
+    expect_once(&mut world);
 }
 
 #[test]
@@ -253,7 +253,7 @@ fn if_that_stop_fails_its_successor_starts_and_nothing_becomes_guarded() {
     assert_eq!(epoch(&world), 1, "{}", world.told());
     world.kill(2);
     world.start(2);
-    expect_guarded(&mut world);
+    expect_once(&mut world);
 }
 
 /// Lets the last node consent, and cuts it off just before the first begins the change.
@@ -286,9 +286,9 @@ fn a_node_that_has_consented_does_not_start_it_again_alone() {
                 world.crash(2);
                 world.start(2);
             }
-            expect_guarded(&mut world);
+            expect_once(&mut world);
             world.apply(&Fault::Heal);
-            expect_guarded(&mut world);
+            expect_once(&mut world);
         }
     }
 }
@@ -313,7 +313,7 @@ fn a_node_that_cannot_save_its_consent_gives_none() {
     edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
     world.run_for(15_000 * MS);
     assert_eq!(epoch(&world), 1, "{}", world.told());
-    expect_guarded(&mut world);
+    expect_once(&mut world);
 }
 
 #[test]
@@ -329,6 +329,13 @@ fn a_holder_that_has_stopped_it_for_a_change_lets_another_node_serve() {
 }
 
 #[test]
+fn without_a_guard_it_runs_on_the_holder_once_the_change_is_active() {
+    let mut world = on_every_node(&Setup { guard: Guard::Address, ..guarded() });
+    edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+    expect_once(&mut world);
+}
+
+#[test]
 fn an_outdated_file_stops_nothing_until_another_node_wants_it() {
     let mut world = World::running(guarded(), 1);
     world.crash(2);
@@ -339,7 +346,7 @@ fn an_outdated_file_stops_nothing_until_another_node_wants_it() {
     world.run_for(10_000 * MS);
     assert!(world.runs_service(2, 0) && epoch(&world) == 1, "{}", world.told());
     (0..2).for_each(|host| edit(&mut world, host, Edit::Everywhere, Delivery::Reloaded));
-    expect_guarded(&mut world);
+    expect_once(&mut world);
 }
 
 #[test]
@@ -380,7 +387,7 @@ fn nothing_is_stopped_in_maintenance() {
     edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
     world.run_for(15_000 * MS);
     assert!((0..3).all(|node| world.runs_service(node, 0)), "{}", world.told());
-    expect_guarded(&mut world);
+    expect_once(&mut world);
 }
 
 #[test]
