@@ -226,8 +226,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A service that runs on every node stops only after the groups that need it.",
         &[Change {
             file: "core/node/src/node/everywhere.rs",
-            find: "id, !is_needed,",
-            replace: "id, !is_needed || true,",
+            find: "stop: !is_needed }",
+            replace: "stop: !is_needed || true }",
         }],
     ),
     caught(

@@ -62,7 +62,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A guarded service starts only once it is recorded.",
         &[Change {
             file: "linux/crates/host/src/process/started_services.rs",
-            find: "&& !record.is_saved();",
+            find: "&& !record.writing.is_saved();",
             replace: "&& false;",
         }],
     ),
@@ -404,8 +404,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "The record is found after `control` has changed.",
         &[Change {
             file: "linux/crates/daemon/src/leftovers.rs",
-            find: "signpost.former(record).iter()",
-            replace: "signpost.former(record).iter().take(0)",
+            find: "= signpost.former(record) {",
+            replace: "= signpost.former(record).filter(|_| false) {",
         }],
     ),
     caught(
