@@ -330,9 +330,13 @@ fn a_holder_that_has_stopped_it_for_a_change_lets_another_node_serve() {
 
 #[test]
 fn without_a_guard_it_runs_on_the_holder_once_the_change_is_active() {
-    let mut world = on_every_node(&Setup { guard: Guard::Address, ..guarded() });
-    edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
-    expect_once(&mut world);
+    for maintenance_ms in [500, 10_000] {
+        let mut world = on_every_node(&Setup { guard: Guard::Address, ..guarded() });
+        world.say(0, &AdminCommand::Maintain(None, Duration::from_millis(maintenance_ms)));
+        world.run_for(1000 * MS);
+        edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+        expect_once(&mut world);
+    }
 }
 
 #[test]

@@ -238,4 +238,13 @@ mod tests {
         assert!(swapped_service(&old, &next("new")).is_none());
         assert!(guards_former_everywhere(&old, &next("new")));
     }
+
+    /// Its group has no health check that would end it, and the service would stay down.
+    #[test]
+    fn a_group_restarts_if_it_gets_a_service_that_another_has_run_on_every_node() {
+        let (mut old, next) = (with("stop", [&[], &[]]), with("stop", [&[], &[("proxy", "ha")]]));
+        assert!(restarted_groups(&old, &next).is_empty());
+        old.groups[0].everywhere.push(next.groups[1].services[1].clone());
+        assert!(restarted_groups(&old, &next).iter().eq(next.group("g1")));
+    }
 }
