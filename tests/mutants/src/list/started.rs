@@ -256,6 +256,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "instance-stopped-by-another-group",
+        "The group that starts a program again is the one that stops its old instance.",
+        &[Change {
+            file: "linux/crates/host/src/process/everywhere.rs",
+            find: "has_program_of(&instance.service), heir.name",
+            replace: "has_program_of(&instance.service) && false, heir.name",
+        }],
+    ),
+    caught(
         "failed-stop-ends-an-instance",
         "Only a proved stop ends the record of a service of every node.",
         &[Change {
@@ -278,8 +287,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A guarded service does not take, under its old name, a program of every node.",
         &[Change {
             file: "linux/crates/host/src/config/change/moves.rs",
-            find: "&& runs_everywhere(in_force, service);",
-            replace: "&& false;",
+            find: "&& on_every_node.has_program_of(service);",
+            replace: "&& on_every_node.has_program_of(service) && false;",
         }],
     ),
     caught(
@@ -332,8 +341,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A service that loses `everywhere` starts on the holder.",
         &[Change {
             file: "linux/crates/host/src/config/change/moves.rs",
-            find: "|| is_among(it.1, &former))",
-            replace: "|| is_among(it.1, &former[..0]))",
+            find: "|| former.resembles(new))",
+            replace: "|| former.resembles(new) && false)",
         }],
     ),
     caught(

@@ -19,7 +19,7 @@ use lifesign_node::engine::Driven;
 use lifesign_node::reload::{File, Proposal};
 
 use super::{Agreement, Known, Running};
-use crate::config::change::moves;
+use crate::config::change::moves::{self, ServiceSet};
 use crate::config::{Config, Service};
 use crate::process::everywhere::started::StartedInstances;
 use crate::state::active_config::Text;
@@ -117,7 +117,8 @@ pub(super) fn honour(own: &mut Config, consents: &[Consent]) -> bool {
 
 /// Takes out of them the services of every node that `next` lacks, and returns whether it has.
 fn give_up(own: &mut Config, next: &Config) -> bool {
-    let is_lost = |service: &mut Service| !moves::runs_everywhere(next, service);
+    let kept = ServiceSet::everywhere(next);
+    let is_lost = |service: &mut Service| !kept.has_program_of(service);
     let groups = own.groups.iter_mut();
     groups.map(|group| group.everywhere.extract_if(.., is_lost).count()).sum::<usize>() > 0
 }
@@ -125,8 +126,8 @@ fn give_up(own: &mut Config, next: &Config) -> bool {
 impl Agreement {
     /// Returns why it would be too early to stop anything for a `file`.
     pub(super) fn too_early_for(&self, file: &Known, node: &Node<impl Driven>) -> Option<Obstacle> {
-        let (facts, next) = (node.consent_facts(), &file.agreed);
-        let is_lost = |service: &Service| !moves::runs_everywhere(next, service);
+        let (facts, kept) = (node.consent_facts(), ServiceSet::everywhere(&file.agreed));
+        let is_lost = |service: &Service| !kept.has_program_of(service);
         let is_worked_on = self.in_force.agreed.groups().any(|(id, group)| {
             facts.in_maintenance.contains(id) && group.everywhere.iter().any(is_lost)
         });
@@ -165,8 +166,9 @@ impl Agreement {
             give_up(own, &file.agreed);
         }
         let is_withheld = honour(own, &self.consents);
+        let kept = ServiceSet::everywhere(&file.agreed);
         let is_running = moves::guards_more(active, &file.agreed)
-            && started.running().any(|old| !moves::runs_everywhere(&file.agreed, &old.service));
+            && started.running().any(|old| !kept.has_program_of(&old.service));
         let obstacle = hindrance.or_else(|| is_running.then_some(Obstacle::Running));
         if obstacle.is_none() && !needs_all_nodes {
             return is_withheld.then_some(Obstacle::Withdrawn);
@@ -216,8 +218,7 @@ impl Agreement {
     /// Forgets the texts of past proposals, if a `file` that is active at once adds a service of
     /// every node. They lack that, and the next daemon would take them for consents.
     pub(super) fn forget_texts_before(&mut self, file: &Config, node: &Node<impl Driven>) {
-        let mut all = file.groups.iter().flat_map(|group| &group.everywhere);
-        let is_added = all.any(|service| !moves::runs_everywhere(&self.in_force.agreed, service));
+        let is_added = !moves::former_everywhere(file, &self.in_force.agreed).is_empty();
         if is_added && node.consent_facts().is_calm {
             self.spare.clear();
         }

@@ -13,6 +13,7 @@ use lifesign_node::everywhere::Command;
 use lifesign_node::service::Action;
 
 use self::started::StartedInstances;
+use crate::config::change::moves::ServiceSet;
 use crate::config::{Config, Group, Service};
 use crate::node_config::{everywhere_fingerprint, everywhere_service};
 use crate::process::agent::convention::Convention;
@@ -42,11 +43,9 @@ impl Entry {
 impl Everywhere {
     /// Begins with `settings`, and gives the `node` what earlier daemons have `recorded`.
     pub fn new(settings: &Config, recorded: Instances, node: &mut Node<impl Driven>) -> Self {
+        let heirs = Heirs::new(settings);
         for instance in recorded.values() {
-            let service = everywhere_service(&instance.service, &instance.group);
-            heir(instance, settings)
-                .into_iter()
-                .for_each(|id| node.inherit_everywhere(id, service));
+            heirs.bequeath(instance, node);
         }
         let mut all = Self { configured: Vec::new(), started: StartedInstances::new(recorded) };
         all.configure(settings);
@@ -114,10 +113,66 @@ impl Everywhere {
     }
 }
 
-/// Returns the group that takes over an instance, or stops it before its successor starts.
-fn heir(instance: &Instance, settings: &Config) -> Option<GroupId> {
-    let is_same = |service: &Service| service.program() == instance.service.program();
-    let claim =
-        |group: &Group| (group.everywhere.iter().any(is_same), group.name == instance.group);
-    settings.groups().max_by_key(|(_, group)| claim(group)).map(|(id, _)| id)
+/// The groups that can take over an instance.
+struct Heirs<'s>(Vec<Heir<'s>>);
+
+struct Heir<'s> {
+    id: GroupId,
+    name: &'s str,
+    services: ServiceSet<'s>,
+}
+
+impl<'s> Heirs<'s> {
+    fn new(settings: &'s Config) -> Self {
+        let heir = |(id, group): (GroupId, &'s Group)| Heir {
+            id,
+            name: &group.name,
+            services: ServiceSet::new(&group.everywhere),
+        };
+        Self(settings.groups().map(heir).collect())
+    }
+
+    /// Returns the group that takes over an instance, or stops it before its successor starts. A
+    /// stop by any other group could come after that start.
+    fn of(&self, instance: &Instance) -> Option<GroupId> {
+        let claim = |heir: &&Heir<'_>| {
+            (heir.services.has_program_of(&instance.service), heir.name == instance.group)
+        };
+        self.0.iter().max_by_key(claim).map(|heir| heir.id)
+    }
+
+    fn bequeath(&self, instance: &Instance, node: &mut Node<impl Driven>) {
+        if let Some(id) = self.of(instance) {
+            node.inherit_everywhere(id, everywhere_service(&instance.service, &instance.group));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::sample::EXAMPLE;
+
+    #[test]
+    fn an_instance_goes_to_the_group_with_its_program_and_else_to_that_with_its_name() {
+        let group = |name: &str| {
+            format!(
+                "[[group]]\nname = '{name}'\n\
+                 service = [{{ name = 'proxy', agent = 'lsb:{name}', everywhere = true }}]\n"
+            )
+        };
+        let parse = |names: &[&str]| {
+            let groups: String = names.iter().copied().map(group).collect();
+            Config::parse("test.toml", &format!("{EXAMPLE}{groups}")).unwrap()
+        };
+        let settings = parse(&["one", "two", "three"]);
+        let heir = |group: &str, program: &str| {
+            let service = parse(&[program]).groups.pop().unwrap().everywhere.remove(0);
+            let instance = Instance { group: group.to_owned(), service, nodes: Vec::new() };
+            Heirs::new(&settings).of(&instance)
+        };
+        assert_eq!(heir("two", "one"), settings.group("one"));
+        assert_eq!(heir("two", "other"), settings.group("two"));
+        assert!(heir("gone", "other").is_some());
+    }
 }

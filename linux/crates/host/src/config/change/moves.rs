@@ -1,11 +1,47 @@
 //! Witnesses that go to another machine, and services that go to another group. In all of this,
 //! both settings have the same numbers.
 
+use std::collections::HashSet;
+
 use lifesign_core::group::{GroupSet, Guard};
 use lifesign_core::node::{NodeId, NodeSet};
 
+use crate::config::fields::service::Start;
 use crate::config::model::fence::storage_keys;
 use crate::config::{Config, Group, Link, LinkKind, Node, Service, everywhere};
+
+/// The names and programs of some services. A file may have thousands.
+pub struct ServiceSet<'s> {
+    names: HashSet<&'s str>,
+    programs: HashSet<Start<'s>>,
+}
+
+impl<'s> ServiceSet<'s> {
+    pub fn new(services: impl IntoIterator<Item = &'s Service>) -> Self {
+        let entry = |service: &'s Service| (service.name.as_str(), service.program());
+        let (names, programs) = services.into_iter().map(entry).unzip();
+        Self { names, programs }
+    }
+
+    /// Returns those that run on every node by `settings`.
+    pub fn everywhere(settings: &'s Config) -> Self {
+        Self::new(all_everywhere(settings))
+    }
+
+    fn of_groups(services: &[(&Group, &'s Service)]) -> Self {
+        Self::new(services.iter().map(|(_, service)| *service))
+    }
+
+    /// Returns whether one of them is started in the same way as `service`.
+    pub fn has_program_of(&self, service: &Service) -> bool {
+        self.programs.contains(&service.program())
+    }
+
+    /// Returns whether one of them is, or has its name.
+    fn resembles(&self, service: &Service) -> bool {
+        self.names.contains(service.name.as_str()) || self.has_program_of(service)
+    }
+}
 
 /// Returns the witnesses that `next` looks for where they were not `in_force`. Nothing tells
 /// whether the same machine is there.
@@ -42,9 +78,10 @@ pub fn restarted_groups(in_force: &Config, next: &Config) -> GroupSet {
         let mut both = next.groups.iter().filter(|new| new.name == group.name).chain([group]);
         both.any(|group| group.guard != Guard::Address)
     };
-    let losers = lost.iter().filter(|it| is_guarded(it.0) || is_among(it.1, &gained));
-    let former = former_everywhere(in_force, next);
-    let gainers = gained.iter().filter(|it| is_among(it.1, &lost) || is_among(it.1, &former));
+    let (going, coming) = (ServiceSet::of_groups(&lost), ServiceSet::of_groups(&gained));
+    let former = ServiceSet::new(former_everywhere(in_force, next));
+    let losers = lost.iter().filter(|(group, old)| is_guarded(group) || coming.resembles(old));
+    let gainers = gained.iter().filter(|(_, new)| going.resembles(new) || former.resembles(new));
     let has_other_disks = |group: &&Group| {
         in_force.groups.iter().any(|old| old.name == group.name && old.disks().ne(group.disks()))
     };
@@ -67,12 +104,6 @@ pub fn guards_more(in_force: &Config, next: &Config) -> bool {
     })
 }
 
-/// Returns whether `next` has a service with `everywhere` that runs the program of `service`.
-pub fn runs_everywhere(next: &Config, service: &Service) -> bool {
-    let mut all = next.groups.iter().flat_map(|group| &group.everywhere);
-    all.any(|other| other.program() == service.program())
-}
-
 /// Returns whether `next` guards a further service, and lacks one that runs on every node
 /// `in_force`. Whatever their names are, the two may be the same.
 pub fn guards_former_everywhere(in_force: &Config, next: &Config) -> bool {
@@ -81,19 +112,19 @@ pub fn guards_former_everywhere(in_force: &Config, next: &Config) -> bool {
 
 /// Returns whether it does so, or runs such a service on the holder without a guard.
 pub fn gives_everywhere_to_holder(in_force: &Config, next: &Config) -> bool {
-    let former = former_everywhere(in_force, next);
+    let former = ServiceSet::new(former_everywhere(in_force, next));
     guards_former_everywhere(in_force, next)
-        || only_in(next, in_force).iter().any(|(_, gained)| is_among(gained, &former))
+        || only_in(next, in_force).iter().any(|(_, gained)| former.resembles(gained))
 }
 
 /// Returns the services that run on every node `in_force`, and not by `next`.
-fn former_everywhere<'s>(in_force: &'s Config, next: &Config) -> Vec<(&'s Group, &'s Service)> {
-    let of = |group: &'s Group| group.everywhere.iter().map(move |service| (group, service));
-    in_force.groups.iter().flat_map(of).filter(|(_, old)| !runs_everywhere(next, old)).collect()
+pub fn former_everywhere<'s>(in_force: &'s Config, next: &Config) -> Vec<&'s Service> {
+    let kept = ServiceSet::everywhere(next);
+    all_everywhere(in_force).filter(|old| !kept.has_program_of(old)).collect()
 }
 
-fn is_among(service: &Service, others: &[(&Group, &Service)]) -> bool {
-    others.iter().any(|(_, it)| it.name == service.name || it.program() == service.program())
+fn all_everywhere(settings: &Config) -> impl Iterator<Item = &Service> {
+    settings.groups.iter().flat_map(|group| &group.everywhere)
 }
 
 /// Returns the services that their groups have in `these` settings and not in `those`.
@@ -115,10 +146,11 @@ pub fn swapped_service<'s>(
         all_services(these).filter(has_changed).collect::<Vec<_>>()
     };
     let given_up = [changed(in_force, next), only_in(in_force, next)].concat();
+    let on_every_node = ServiceSet::everywhere(in_force);
     let is_taken = |group: &Group, service: &Service| {
         let was_everywhere = group.guard != Guard::Address
             && find(in_force, group, service).is_some()
-            && runs_everywhere(in_force, service);
+            && on_every_node.has_program_of(service);
         was_everywhere
             || given_up.iter().any(|(from, old)| {
                 let keeps_a_name = find(in_force, group, service).or_else(|| find(next, from, old));

@@ -8,7 +8,7 @@ use crate::config::model::command::{Command, Secret};
 use crate::config::model::service::{Replica, Service};
 
 /// How a service is started. Where that differs, another program may be meant.
-#[derive(Debug, PartialEq, Eq, Serialize)]
+#[derive(Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct Start<'s> {
     words: Vec<&'s [String]>,
     environment: &'s [(String, String)],

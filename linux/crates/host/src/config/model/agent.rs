@@ -179,7 +179,7 @@ pub fn instance(group: &str, service: &str) -> String {
 }
 
 /// How the exit codes and the output of a service's commands are read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Convention {
     /// Exit status 0 is good and any other is bad.
     #[default]
