@@ -92,8 +92,8 @@ pub enum Restart {
     Devices,
 }
 
-/// What a node's consent to a file that needs all nodes depends on. If the host has said that the
-/// file [waits](crate::input::Input::WaitsForGroup), it is taken up again whenever this changes.
+/// What a node's consent to a file that needs all nodes depends on. While the host
+/// [waits](crate::Node::set_waits_for_consent), the file is taken up again whenever this changes.
 #[cfg_attr(not(feature = "__internal"), doc(hidden))]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
@@ -141,6 +141,8 @@ pub(crate) struct Reload {
     /// The change whose votes are counted: what it takes away is gone.
     pub(crate) next: Option<Digest>,
     pub(crate) waits_for_group: bool,
+    /// Whether a change of the services on every node waits for the consent of any node.
+    pub(crate) waits_for_consent: bool,
     pub(crate) restart: Option<Restart>,
     /// The file of this server.
     pub(crate) own: File,
@@ -150,7 +152,7 @@ pub(crate) struct Reload {
     pub(crate) wish: Option<Wish>,
     /// Whether the disk may lack the text of the configuration in force.
     pub(crate) lacks_text: bool,
-    /// What the host had to go by at the last look, while its file waits.
+    /// What the host had to go by at the last look, while it waits for consent.
     pub(crate) facts: Option<ConsentFacts>,
     /// When it was last not [calm](ConsentFacts::is_calm).
     pub(crate) stirred: Instant,

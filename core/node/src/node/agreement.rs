@@ -102,6 +102,12 @@ impl<E: Driven> Node<E> {
         }
     }
 
+    /// Says whether a change of the services on every node waits for the consent of any node.
+    #[cfg_attr(not(feature = "__internal"), doc(hidden))]
+    pub const fn set_waits_for_consent(&mut self, waits: bool) {
+        self.reload.waits_for_consent = waits;
+    }
+
     fn absent_nodes(&self) -> NodeSet {
         self.engine.silent_members().intersection(self.engine.config().quorum.nodes())
     }
@@ -265,7 +271,7 @@ impl<E: Driven> Node<E> {
         if self.is_stirred() {
             self.reload.stirred = self.now;
         }
-        let facts = self.reload.waits_for_group.then(|| self.consent_facts());
+        let facts = self.reload.waits_for_consent.then(|| self.consent_facts());
         if facts.is_some() && facts != self.reload.facts {
             self.out.push(Effect::TakeUp { is_new: false });
         }

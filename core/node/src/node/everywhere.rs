@@ -101,7 +101,7 @@ impl<E: Driven> Node<E> {
             group.everywhere.handle_monitored(command.program, end, window, self.now);
         } else {
             group.everywhere.handle_changed(command, end, &mut self.out, self.now);
-            if self.reload.waits_for_group && !group.everywhere.has(command.program) {
+            if self.reload.waits_for_consent && !group.everywhere.has(command.program) {
                 self.out.push(Effect::TakeUp { is_new: false });
             }
         }

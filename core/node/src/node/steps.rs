@@ -71,7 +71,8 @@ impl<E: Driven> Node<E> {
         }
         self.supervise(id);
         let is_paused = self.group(id).is_some_and(|it| it.lifecycle.paused_at().is_some());
-        if (has_ended || is_paused) && self.reload.waits_for_group {
+        let waits = self.reload.waits_for_group || self.reload.waits_for_consent;
+        if (has_ended || is_paused) && waits {
             self.out.push(Effect::TakeUp { is_new: false });
         }
     }

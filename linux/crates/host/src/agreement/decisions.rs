@@ -132,9 +132,8 @@ impl Agreement {
             merged.as_ref().ok().and_then(|(file, _)| self.step_towards(file, started, &mut to));
         let is_early = self.obstacle.is_some_and(Obstacle::holds_offer);
         let mut waiting = merged.iter().flat_map(|(_, waiting)| waiting);
-        let waits = has_removed_groups
-            || self.obstacle.is_some()
-            || waiting.any(|it| it.needs == Needs::GroupStart);
+        let waits = has_removed_groups || waiting.any(|it| it.needs == Needs::GroupStart);
+        to.node.set_waits_for_consent(self.obstacle.is_some());
         to.node.handle(Input::WaitsForGroup(waits), to.now);
         let mut waiting = match merged {
             Ok((file, waiting)) if is_withheld => {
