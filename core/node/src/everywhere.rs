@@ -49,7 +49,7 @@ pub enum Trouble {
     Unmonitored,
     /// It was lately restarted.
     Restarted,
-    /// An earlier daemon has started it, it is not wanted any more, and its stop has failed.
+    /// It may run from before, it is not wanted any more, and its stop has failed.
     Unstopped,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct Allowed {
     pub(crate) stop: bool,
 }
 
-/// A service that an earlier daemon has started, and that this one has not taken over.
+/// A service that may run, and that this daemon has neither started nor taken over.
 #[derive(Clone, Debug, Hash)]
 struct Inherited {
     config: ServiceConfig,
@@ -105,7 +105,7 @@ impl Everywhere {
         self.stack.iter().any(|service| service.present.program == program)
     }
 
-    /// Takes in a service that an earlier daemon has started.
+    /// Takes in a service that may run although this daemon has not started it.
     pub(crate) fn inherit(&mut self, config: ServiceConfig) {
         // No group waits for it, even if its successor has its name.
         let config = ServiceConfig { name: config.program, ..config };

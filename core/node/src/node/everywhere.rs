@@ -33,8 +33,8 @@ impl<E: Driven> Node<E> {
         self.ids().for_each(|id| self.check_services(id));
     }
 
-    /// Takes in such a service that an earlier daemon has started. The group `id` takes it over if
-    /// it has that service, and stops it otherwise. Call this before the first turn.
+    /// Takes in such a service that may run although this daemon has not started it. The group `id`
+    /// takes it over if it has that service, and stops it otherwise.
     #[cfg(feature = "__internal")]
     pub fn inherit_everywhere(&mut self, id: GroupId, service: crate::config::ServiceConfig) {
         if let Some(group) = self.groups.get_mut(id.index()) {

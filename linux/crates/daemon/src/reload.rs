@@ -76,9 +76,9 @@ impl Daemon {
             Err(unfit) => Err(Waiting { what: unfit.to_string(), needs: Needs::ClusterStop }),
         };
         let (node, promises) = (&mut *self.node.core, &mut self.disk.promises);
-        let (started, now) = (&self.node.everywhere.started, self.node.now);
+        let (everywhere, now) = (&mut self.node.everywhere, self.node.now);
         self.reload.waiting =
-            self.agreement.take_up_own(file, started, Running { node, promises, now });
+            self.agreement.take_up_own(file, everywhere, Running { node, promises, now });
         self.reload.obstacle = self.agreement.obstacle;
         self.adopt();
         if is_new {

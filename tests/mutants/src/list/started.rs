@@ -265,6 +265,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "unrecorded-instance-is-stopped",
+        "That the record lacks a service of every node is no proof of its stop.",
+        &[Change {
+            file: "linux/crates/host/src/process/everywhere.rs",
+            find: "if is_ours &&",
+            replace: "if false && is_ours &&",
+        }],
+    ),
+    caught(
+        "impossible-file-stops-an-instance",
+        "A file that the running nodes cannot agree on stops nothing.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: ".or(Some(Obstacle::Impossible))",
+            replace: ".or(None)",
+        }],
+    ),
+    caught(
         "failed-stop-ends-an-instance",
         "Only a proved stop ends the record of a service of every node.",
         &[Change {

@@ -145,7 +145,7 @@ impl World {
             false => file,
         };
         let running = Running { node: &mut process.node, promises: &mut reload.promises, now };
-        let waiting = reload.agreement.take_up_own(file, &process.everywhere.started, running);
+        let waiting = reload.agreement.take_up_own(file, &mut process.everywhere, running);
         reload.agreement.read.iter().for_each(|read| self.reveal(place, read));
         reload.is_waiting = !waiting.is_empty();
         if reload.is_waiting {

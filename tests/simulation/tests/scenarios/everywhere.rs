@@ -7,7 +7,7 @@ use lifesign_node::alert::Alert;
 use lifesign_node::everywhere::Trouble;
 use lifesign_node::input::Outcome;
 use lifesign_node::service::Action;
-use lifesign_tests::fault::{Delivery, Edit, Fault, Manner, Order};
+use lifesign_tests::fault::{Delivery, Edit, Fault, Key, Manner, Order};
 use lifesign_tests::random::Random;
 use lifesign_tests::story::{MS, expect_holder, group, safe};
 use lifesign_tests::world::{Setup, World};
@@ -254,6 +254,35 @@ fn if_that_stop_fails_its_successor_starts_and_nothing_becomes_guarded() {
     world.kill(2);
     world.start(2);
     expect_once(&mut world);
+}
+
+#[test]
+fn one_that_the_record_lacks_is_stopped_too_before_it_is_guarded() {
+    for manner in [Manner::Honest, Manner::FailStop] {
+        let mut world = on_every_node(&guarded());
+        world.say(0, &AdminCommand::Disable(group()));
+        world.run_for(10_000 * MS);
+        world.start_by_hand(2, 0);
+        world.apply(&Fault::Agent { host: 2, group: 0, manner });
+        edit(&mut world, 0, Edit::Everywhere, Delivery::ReloadedOnAll);
+        for _ in 0..2000 {
+            world.run_for(5 * MS);
+            assert!(epoch(&world) == 1 || !world.runs_service(2, 0), "{}", world.told());
+        }
+        assert_eq!(epoch(&world) == 2, manner == Manner::Honest, "{}", world.told());
+    }
+}
+
+#[test]
+fn a_file_that_cannot_become_active_stops_nothing() {
+    let mut world = on_every_node(&Setup { links: 2, ..guarded() });
+    let holder = world.holder(0).unwrap();
+    let network = Key::named("Top.network").unwrap();
+    edit(&mut world, holder, Edit::Key(network), Delivery::Saved);
+    edit(&mut world, holder, Edit::Everywhere, Delivery::Reloaded);
+    world.run_for(10_000 * MS);
+    assert!(world.told().contains("networks"), "{}", world.told());
+    assert!(world.runs_service(holder, 0) && world.holder(0) == Some(holder), "{}", world.told());
 }
 
 /// Lets the last node consent, and cuts it off just before the first begins the change.

@@ -567,6 +567,37 @@ fn a_service_of_every_node_is_not_guarded_while_a_dead_daemon_has_left_it_runnin
 }
 
 #[test]
+fn a_service_of_every_node_that_the_record_lacks_stops_before_it_is_guarded() {
+    let everywhere = "everywhere = true\nstop_timeout";
+    with(pair("stop", ""), |trial| {
+        let epoch = |trial: &Trial| trial.status("alpha")["settings"]["epoch"].as_u64().unwrap();
+        change(trial, &[["stop_timeout", everywhere]]);
+        trial.begin();
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
+        drop(trial.ask("alpha", &["disable", "www"]));
+        trial.await_that("none runs it", |it| !exists(it, "db.alpha") && !exists(it, "db.beta"));
+        trial.await_that("the record is empty", |trial| {
+            fs::read_dir(path(trial, "beta.control.started")).unwrap().count() == 0
+        });
+        let _if_one_has_seen_the_other = fs::remove_file(path(trial, "twice"));
+        let before = epoch(trial);
+        // No monitor finds it, and no stop ends it.
+        trial.write("db.beta", "");
+        trial.write("hangs", "");
+        change(trial, &[[everywhere, "stop_timeout"]]);
+        reload_both(trial);
+        let is_told = |trial: &Trial| trial.alert_says("beta", AlertKind::ServiceFailed, "www/db");
+        trial.await_that("the failed stop is told", is_told);
+        trial.expect_throughout(1000, "the change waits", |trial| epoch(trial) == before);
+        remove(trial, "hangs");
+        trial.kill_all("beta");
+        trial.start_again("beta");
+        trial.await_that("the change is active", |trial| epoch(trial) > before);
+        assert!(!exists(trial, "db.beta"));
+    });
+}
+
+#[test]
 fn a_service_of_every_node_that_has_left_the_file_is_stopped_by_the_next_daemon() {
     with(pair("address", ""), |trial| {
         change(trial, &[["stop_timeout", "everywhere = true\nstop_timeout"]]);

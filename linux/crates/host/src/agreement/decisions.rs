@@ -18,7 +18,7 @@ use super::stop_time::WithStopTime;
 use super::{Agreement, Known, Loaded, Unfit, names};
 use crate::config::Config;
 use crate::config::change::{Change, Circumstances, Needs, Waiting, moves, needs_stop, restart};
-use crate::process::everywhere::started::StartedInstances;
+use crate::process::everywhere::Everywhere;
 use crate::state::active_config::Text;
 use crate::state::promises::LongestPromise;
 
@@ -121,7 +121,7 @@ impl Agreement {
     pub fn take_up_own(
         &mut self,
         file: Result<Known, Waiting>,
-        started: &StartedInstances,
+        everywhere: &mut Everywhere,
         mut to: Running<'_, impl Driven>,
     ) -> Vec<Waiting> {
         let up = to.node.groups_that(Lifecycle::is_up);
@@ -129,7 +129,7 @@ impl Agreement {
         let is_withheld = file.as_ref().is_ok_and(|file| self.outlasting(file, to.node).is_some());
         let merged = file.map(|file| self.merge_own(file, to.node));
         self.obstacle =
-            merged.as_ref().ok().and_then(|(file, _)| self.step_towards(file, started, &mut to));
+            merged.as_ref().ok().and_then(|(file, _)| self.step_towards(file, everywhere, &mut to));
         let is_early = self.obstacle.is_some_and(Obstacle::holds_offer);
         let mut waiting = merged.iter().flat_map(|(_, waiting)| waiting);
         let waits = has_removed_groups || waiting.any(|it| it.needs == Needs::GroupStart);

@@ -5,7 +5,8 @@
 //! which goes through these steps:
 //!
 //! 1. It runs those services as before, until the change can end.
-//! 2. It stops them. Their health checks stay, so the groups that need them leave first.
+//! 2. It stops them, whether or not its record has them. Their health checks stay, so the groups
+//!    that need them leave first.
 //! 3. Once its record is free of them, it saves the file's text, and then offers the file.
 //! 4. It starts them no more, whatever becomes of its file or its daemon, until the active
 //!    configuration is another one or all nodes have shown that the change does not go on.
@@ -21,7 +22,7 @@ use lifesign_node::reload::{File, Proposal};
 use super::{Agreement, Known, Running};
 use crate::config::change::moves::{self, ServiceSet};
 use crate::config::{Config, Service};
-use crate::process::everywhere::started::StartedInstances;
+use crate::process::everywhere::Everywhere;
 use crate::state::active_config::Text;
 
 /// What such a change waits for.
@@ -155,7 +156,7 @@ impl Agreement {
     pub(super) fn step_towards(
         &mut self,
         file: &Known,
-        started: &StartedInstances,
+        everywhere: &mut Everywhere,
         to: &mut Running<'_, impl Driven>,
     ) -> Option<Obstacle> {
         let hindrance = self.hindrance(file, to.node);
@@ -166,9 +167,13 @@ impl Agreement {
             give_up(own, &file.agreed);
         }
         let is_withheld = honour(own, &self.consents);
+        let guards_more = moves::guards_more(active, &file.agreed);
+        if guards_more {
+            everywhere.stop_unrecorded(own, &self.name, to.node);
+        }
         let kept = ServiceSet::everywhere(&file.agreed);
-        let is_running = moves::guards_more(active, &file.agreed)
-            && started.running().any(|old| !kept.has_program_of(&old.service));
+        let is_running = guards_more
+            && everywhere.started.running().any(|old| !kept.has_program_of(&old.service));
         let obstacle = hindrance.or_else(|| is_running.then_some(Obstacle::Running));
         if obstacle.is_none() && !needs_all_nodes {
             return is_withheld.then_some(Obstacle::Withdrawn);

@@ -65,6 +65,24 @@ impl Everywhere {
         }
     }
 
+    /// Has the `node` called `name` stop those that go with its `next` settings and that the record
+    /// lacks. A write may have failed, and somebody else may have started them.
+    pub(crate) fn stop_unrecorded(
+        &mut self,
+        next: &Config,
+        name: &str,
+        node: &mut Node<impl Driven>,
+    ) {
+        let (kept, heirs) = (ServiceSet::everywhere(next), Heirs::new(next));
+        for entry in &self.configured {
+            let Instance { service, nodes, .. } = &entry.instance;
+            let is_ours = nodes.iter().any(|listed| listed == name);
+            if is_ours && !kept.has_program_of(service) && self.started.add(entry) {
+                heirs.bequeath(&entry.instance, node);
+            }
+        }
+    }
+
     /// Notes a job that the node has ordered, and returns whether it may run now. Otherwise it is a
     /// start, which is held until the record has it.
     pub fn admit(&mut self, id: JobId, job: Job, now: Instant) -> bool {

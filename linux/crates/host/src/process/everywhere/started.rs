@@ -81,15 +81,23 @@ impl StartedInstances {
         command: Command,
         now: Instant,
     ) -> bool {
+        let is_new = self.add(entry);
+        if let Some(part) = self.0.last_mut().filter(|_| is_new) {
+            part.held = Some(HeldStart { id, command, until: now + RETRY });
+        }
+        !is_new
+    }
+
+    /// Notes that a service may run, and returns whether that is news.
+    pub(super) fn add(&mut self, entry: &Entry) -> bool {
         if self.parts_of(entry.program).next().is_some() {
-            return true;
+            return false;
         }
         let number = self.0.last().map_or_else(InstanceId::default, |last| last.id.next());
         let mut part = Part::new(number, entry.clone());
         part.writing.note_change();
-        part.held = Some(HeldStart { id, command, until: now + RETRY });
         self.0.push(part);
-        false
+        true
     }
 
     pub(super) fn handle_stopped(&mut self, program: Fingerprint) {
