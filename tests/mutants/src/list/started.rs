@@ -391,6 +391,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "new-node-lacks-its-watchdog",
+        "A node that starts before the change that adds it gets its watchdog.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/startup_config.rs",
+            find: "running.watchdog.as_mut().zip(device)",
+            replace: "running.watchdog.as_mut().zip(device.filter(|_| false))",
+        }],
+    ),
+    caught(
         "watchdog-only-from-the-start",
         "A group that comes to need the watchdog gets it.",
         &[Change {

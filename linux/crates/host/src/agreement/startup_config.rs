@@ -87,7 +87,7 @@ impl Outset {
         };
         let consents = Consent::all_in(&texts, &in_force);
         former_everywhere::honour(&mut in_force.numbered.settings, &consents);
-        take_start_keys(&mut in_force.numbered.settings, file.settings.clone());
+        take_start_keys(&mut in_force.numbered.settings, file.settings.clone(), me);
         let (me, last_read, record) = (me.0, LastRead { digest, epoch }, Some(record));
         Ok(Self { me, in_force, read, last_read, texts, consents, record, is_empty: false })
     }
@@ -116,8 +116,14 @@ impl Outset {
     }
 }
 
-/// Gives the `running` settings those keys of the `own` file that only a start can take.
-fn take_start_keys(running: &mut Config, own: Config) {
+/// Gives the `running` settings those keys of the `own` file that only a start can take. A new node
+/// needs its watchdog before these settings list it.
+fn take_start_keys(running: &mut Config, own: Config, (me, name): (NodeId, &str)) {
+    let device = own.node(name).and_then(|listed| own.watchdog.as_ref()?.device(listed));
+    if let Some((watchdog, device)) = running.watchdog.as_mut().zip(device) {
+        watchdog.devices.resize(watchdog.devices.len().max(me.index() + 1), None);
+        watchdog.devices[me.index()] = Some(device.to_owned());
+    }
     (running.state_dir, running.control) = (own.state_dir, own.control);
     (running.key_file, running.enforcer) = (own.key_file, own.enforcer);
 }

@@ -135,6 +135,25 @@ fn a_removed_node_starts_with_a_number_that_the_next_configuration_leaves_to_it(
 }
 
 #[test]
+fn a_node_starts_with_the_watchdog_of_its_file_while_that_waits_for_agreement() {
+    let with = |names: &[&str], device: &str| {
+        let nodes: String =
+            names.iter().map(|name| format!("[[node]]\nname = '{name}'\n")).collect();
+        format!(
+            "version = 1\ncluster = 'c'\nkey_file = '/k'\n[watchdog]\ndevice = '{device}'\n{nodes}\
+             [[link]]\nname = 'lan'\nkind = 'ether'\ninterface = 'eth0'\n"
+        )
+    };
+    let own = with(&["alpha", "a", "b"], "/dev/own");
+    for names in [["a", "b"], ["a", "alpha"]] {
+        let active = with(&names, "/dev/other");
+        let outset = start(&own, memory(&active, &[&active]));
+        let watchdog = outset.running().watchdog.unwrap();
+        assert_eq!(watchdog.device(outset.me), Some(Path::new("/dev/own")), "{names:?}");
+    }
+}
+
+#[test]
 fn replaced_texts_are_kept_as_far_as_there_is_room() {
     for (padding, kept) in [(0, 10), (SPARE_BYTES, SPARE_TEXTS)] {
         let mut agreement = agreement(EXAMPLE);
