@@ -310,6 +310,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "same-commands-keep-an-instance",
+        "A service of every node is known by its names too.",
+        &[Change {
+            file: "linux/crates/host/src/config/change/moves.rs",
+            find: "new.name == service.name && new.program() == service.program())",
+            replace: "new.program() == service.program())",
+        }],
+    ),
+    caught(
         "consent-withdrawn-by-a-reload",
         "A node that has consented to a guard starts no instance by its own file.",
         &[Change {

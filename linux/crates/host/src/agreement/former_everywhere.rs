@@ -20,10 +20,11 @@ use lifesign_node::engine::Driven;
 use lifesign_node::reload::{File, Proposal};
 
 use super::{Agreement, Known, Running};
-use crate::config::change::moves::{self, ServiceSet};
-use crate::config::{Config, Service};
+use crate::config::change::moves;
+use crate::config::{Config, Group};
 use crate::process::everywhere::Everywhere;
 use crate::state::active_config::Text;
+use crate::state::started::Instance;
 
 /// What such a change waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,18 +119,18 @@ pub(super) fn honour(own: &mut Config, consents: &[Consent]) -> bool {
 
 /// Takes out of them the services of every node that `next` lacks, and returns whether it has.
 fn give_up(own: &mut Config, next: &Config) -> bool {
-    let kept = ServiceSet::everywhere(next);
-    let is_lost = |service: &mut Service| !kept.has_program_of(service);
-    let groups = own.groups.iter_mut();
-    groups.map(|group| group.everywhere.extract_if(.., is_lost).count()).sum::<usize>() > 0
+    let take_out = |Group { name, everywhere, .. }: &mut Group| {
+        everywhere.extract_if(.., |service| !moves::stays_everywhere(next, name, service)).count()
+    };
+    own.groups.iter_mut().map(take_out).sum::<usize>() > 0
 }
 
 impl Agreement {
     /// Returns why it would be too early to stop anything for a `file`.
     pub(super) fn too_early_for(&self, file: &Known, node: &Node<impl Driven>) -> Option<Obstacle> {
-        let (facts, kept) = (node.consent_facts(), ServiceSet::everywhere(&file.agreed));
-        let is_lost = |service: &Service| !kept.has_program_of(service);
-        let is_worked_on = self.in_force.agreed.groups().any(|(id, group)| {
+        let (facts, active) = (node.consent_facts(), &self.in_force.agreed);
+        let is_worked_on = active.groups().any(|(id, group)| {
+            let is_lost = |service| !moves::stays_everywhere(&file.agreed, &group.name, service);
             facts.in_maintenance.contains(id) && group.everywhere.iter().any(is_lost)
         });
         let absent = facts.absent.iter().next().map(Obstacle::Absent);
@@ -171,9 +172,9 @@ impl Agreement {
         if guards_more {
             everywhere.stop_unrecorded(own, &self.name, to.node);
         }
-        let kept = ServiceSet::everywhere(&file.agreed);
-        let is_running = guards_more
-            && everywhere.started.running().any(|old| !kept.has_program_of(&old.service));
+        let is_lost =
+            |old: &Instance| !moves::stays_everywhere(&file.agreed, &old.group, &old.service);
+        let is_running = guards_more && everywhere.started.running().any(is_lost);
         let obstacle = hindrance.or_else(|| is_running.then_some(Obstacle::Running));
         if obstacle.is_none() && !needs_all_nodes {
             return is_withheld.then_some(Obstacle::Withdrawn);

@@ -13,7 +13,7 @@ use lifesign_node::everywhere::Command;
 use lifesign_node::service::Action;
 
 use self::started::StartedInstances;
-use crate::config::change::moves::ServiceSet;
+use crate::config::change::moves::{self, ServiceSet};
 use crate::config::{Config, Group, Service};
 use crate::node_config::{everywhere_fingerprint, everywhere_service};
 use crate::process::agent::convention::Convention;
@@ -73,11 +73,12 @@ impl Everywhere {
         name: &str,
         node: &mut Node<impl Driven>,
     ) {
-        let (kept, heirs) = (ServiceSet::everywhere(next), Heirs::new(next));
+        let heirs = Heirs::new(next);
         for entry in &self.configured {
-            let Instance { service, nodes, .. } = &entry.instance;
+            let Instance { group, service, nodes } = &entry.instance;
             let is_ours = nodes.iter().any(|listed| listed == name);
-            if is_ours && !kept.has_program_of(service) && self.started.add(entry) {
+            if is_ours && !moves::stays_everywhere(next, group, service) && self.started.add(entry)
+            {
                 heirs.bequeath(&entry.instance, node);
             }
         }

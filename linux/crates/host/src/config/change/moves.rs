@@ -23,11 +23,6 @@ impl<'s> ServiceSet<'s> {
         Self { names, programs }
     }
 
-    /// Returns those that run on every node by `settings`.
-    pub fn everywhere(settings: &'s Config) -> Self {
-        Self::new(all_everywhere(settings))
-    }
-
     fn of_groups(services: &[(&Group, &'s Service)]) -> Self {
         Self::new(services.iter().map(|(_, service)| *service))
     }
@@ -119,12 +114,18 @@ pub fn gives_everywhere_to_holder(in_force: &Config, next: &Config) -> bool {
 
 /// Returns the services that run on every node `in_force`, and not by `next`.
 pub fn former_everywhere<'s>(in_force: &'s Config, next: &Config) -> Vec<&'s Service> {
-    let kept = ServiceSet::everywhere(next);
-    all_everywhere(in_force).filter(|old| !kept.has_program_of(old)).collect()
+    let lost_by = |group: &'s Group| {
+        group.everywhere.iter().filter(move |old| !stays_everywhere(next, &group.name, old))
+    };
+    in_force.groups.iter().flat_map(lost_by).collect()
 }
 
-fn all_everywhere(settings: &Config) -> impl Iterator<Item = &Service> {
-    settings.groups.iter().flat_map(|group| &group.everywhere)
+/// Returns whether `next` lets an instance of a `service` of the `group` with this name run on. The
+/// same commands under other names do not: a script may go by the names in its environment.
+pub fn stays_everywhere(next: &Config, group: &str, service: &Service) -> bool {
+    let named = next.groups.iter().filter(|new| new.name == group);
+    let mut all = named.flat_map(|new| &new.everywhere);
+    all.any(|new| new.name == service.name && new.program() == service.program())
 }
 
 /// Returns the services that their groups have in `these` settings and not in `those`.
@@ -133,8 +134,8 @@ pub(super) fn only_in<'s>(these: &'s Config, those: &Config) -> Vec<(&'s Group, 
 }
 
 /// Returns a service of `next` that keeps its name and takes the program of a guarded service of
-/// another group, or guards that of one with `everywhere`. The servers agree on names, and would
-/// not notice.
+/// another group, or guards that of one with `everywhere` which goes. The servers agree on names,
+/// and would not notice.
 pub fn swapped_service<'s>(
     in_force: &Config,
     next: &'s Config,
@@ -146,7 +147,7 @@ pub fn swapped_service<'s>(
         all_services(these).filter(has_changed).collect::<Vec<_>>()
     };
     let given_up = [changed(in_force, next), only_in(in_force, next)].concat();
-    let on_every_node = ServiceSet::everywhere(in_force);
+    let on_every_node = ServiceSet::new(former_everywhere(in_force, next));
     let is_taken = |group: &Group, service: &Service| {
         let was_everywhere = group.guard != Guard::Address
             && find(in_force, group, service).is_some()
@@ -269,6 +270,20 @@ mod tests {
         assert!(swapped_service(&old, &next("app")).is_some());
         assert!(swapped_service(&old, &next("new")).is_none());
         assert!(guards_former_everywhere(&old, &next("new")));
+    }
+
+    #[test]
+    fn a_service_of_every_node_goes_although_another_has_its_commands() {
+        let shared = with("stop", [&[("one", "script"), ("two", "script")], &[]]);
+        let mut old = with("stop", [&[], &[]]);
+        old.groups[0].everywhere = shared.groups[0].services[1..].to_vec();
+        let mut next = with("stop", [&[("two", "script")], &[]]);
+        next.groups[0].everywhere = shared.groups[0].services[1..2].to_vec();
+        assert!(guards_former_everywhere(&old, &next));
+        next.groups[1].everywhere = shared.groups[0].services[2..].to_vec();
+        assert!(guards_former_everywhere(&old, &next));
+        next.groups[0].everywhere = old.groups[0].everywhere.clone();
+        assert!(!guards_former_everywhere(&old, &next));
     }
 
     /// Its group has no health check that would end it, and the service would stay down.
