@@ -319,6 +319,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "instance-stops-under-maintenance",
+        "Nothing stops for a change that a group in maintenance needs.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: "group.ready.iter().any(needs_lost_service)",
+            replace: "!group.everywhere.is_empty() && group.ready.iter().any(needs_lost_service)",
+        }],
+    ),
+    caught(
         "consent-withdrawn-by-a-reload",
         "A node that has consented to a guard starts no instance by its own file.",
         &[Change {

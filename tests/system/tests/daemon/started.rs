@@ -598,6 +598,26 @@ fn a_service_of_every_node_that_the_record_lacks_stops_before_it_is_guarded() {
 }
 
 #[test]
+fn a_service_of_every_node_runs_on_while_a_group_that_needs_it_is_in_maintenance() {
+    let everywhere = "everywhere = true\nstop_timeout";
+    let setup = pair("stop", "").with_group("mail", &["alpha", "beta"]);
+    let check = "[[group.ready]]\nservice = 'mail/db'\n";
+    with(setup.with_table("www", "address", check), |trial| {
+        change(trial, &[["stop_timeout", everywhere]]);
+        trial.begin();
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
+        let _if_one_has_seen_the_other = fs::remove_file(path(trial, "twice"));
+        trial.order("alpha", &["maintenance", "on", "--for", "1h", "www"]);
+        change(trial, &[[everywhere, "stop_timeout"], [check, ""]]);
+        reload_both(trial);
+        trial.await_that("it is read", |trial| !trial.status("beta")["pending"].is_null());
+        trial.expect_throughout(1000, "both run it", |trial| {
+            exists(trial, "db.alpha") && exists(trial, "db.beta")
+        });
+    });
+}
+
+#[test]
 fn a_service_of_every_node_that_has_left_the_file_is_stopped_by_the_next_daemon() {
     with(pair("address", ""), |trial| {
         change(trial, &[["stop_timeout", "everywhere = true\nstop_timeout"]]);

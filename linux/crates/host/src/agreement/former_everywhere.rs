@@ -21,6 +21,7 @@ use lifesign_node::reload::{File, Proposal};
 
 use super::{Agreement, Known, Running};
 use crate::config::change::moves;
+use crate::config::health_check::{Check, Probe};
 use crate::config::{Config, Group};
 use crate::process::everywhere::Everywhere;
 use crate::state::active_config::Text;
@@ -61,7 +62,7 @@ impl Obstacle {
                 settings.name_of(node)
             ),
             Self::Impossible | Self::Outdated => return None,
-            Self::Maintenance => "end the maintenance of its group",
+            Self::Maintenance => "end the maintenance of the groups that need it",
             Self::Running => "it has yet to stop on this node",
             Self::Unsaved => "this node has yet to save its consent in state_dir",
             Self::Others => {
@@ -129,9 +130,14 @@ impl Agreement {
     /// Returns why it would be too early to stop anything for a `file`.
     pub(super) fn too_early_for(&self, file: &Known, node: &Node<impl Driven>) -> Option<Obstacle> {
         let (facts, active) = (node.consent_facts(), &self.in_force.agreed);
+        let needs_lost_service = |check: &Check| {
+            let Probe::Service { group, name } = &check.probe else { return false };
+            let owners = active.groups.iter().filter(|owner| owner.name == *group);
+            let mut named = owners.flat_map(|owner| &owner.everywhere);
+            named.any(|old| old.name == *name && !moves::stays_everywhere(&file.agreed, group, old))
+        };
         let is_worked_on = active.groups().any(|(id, group)| {
-            let is_lost = |service| !moves::stays_everywhere(&file.agreed, &group.name, service);
-            facts.in_maintenance.contains(id) && group.everywhere.iter().any(is_lost)
+            facts.in_maintenance.contains(id) && group.ready.iter().any(needs_lost_service)
         });
         let absent = facts.absent.iter().next().map(Obstacle::Absent);
         let obstacle = absent.or_else(|| is_worked_on.then_some(Obstacle::Maintenance));
