@@ -89,6 +89,7 @@ pub struct Start {
     pub last_read: (u32, u32),
     /// The stamps on the disk.
     pub stamps: Vec<(GroupName, Stamp)>,
+    is_memory_in_doubt: bool,
 }
 
 impl Start {
@@ -101,7 +102,15 @@ impl Start {
             watchdog: Device::Unusable,
             last_read: (0, 0),
             stamps: Vec::new(),
+            is_memory_in_doubt: false,
         }
+    }
+
+    /// Says whether the file may guard a service that runs on every node by the remembered
+    /// configuration. The other nodes may have agreed on that file meanwhile.
+    #[cfg(feature = "__internal")]
+    pub const fn set_memory_in_doubt(&mut self, is_in_doubt: bool) {
+        self.is_memory_in_doubt = is_in_doubt;
     }
 }
 
@@ -145,6 +154,8 @@ pub struct Node<E> {
     losses: Losses,
     /// Whether it has begun with an empty disk, and has yet to learn if its file is the active one.
     is_file_unconfirmed: bool,
+    /// Whether it has yet to learn that no guard has replaced a remembered `everywhere`.
+    is_memory_in_doubt: bool,
     /// The released groups whose connections have not been ended.
     kept_connections: GroupSet,
     /// When it leaves at the latest, while that waits for a checkpoint.
@@ -160,6 +171,7 @@ impl<E: Driven> Node<E> {
         let mut node = Self {
             interfaces: Interfaces::new(now + engine.config().timing.settle),
             is_file_unconfirmed: !engine.member().change.has_memory(),
+            is_memory_in_doubt: start.is_memory_in_doubt,
             engine,
             config: Config::default(),
             out: Effects::default(),

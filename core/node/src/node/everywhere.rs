@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::quorum::Module;
 use lifesign_core::time::Instant;
 
 use super::{Group, Node};
@@ -45,10 +46,13 @@ impl<E: Driven> Node<E> {
     /// Starts, monitors and stops those services of a group.
     pub(super) fn tend_everywhere(&mut self, id: GroupId) {
         self.is_file_unconfirmed = self.is_file_unconfirmed && !self.knows_active_settings();
+        self.is_memory_in_doubt =
+            self.is_memory_in_doubt && (!self.knows_active_settings() || self.lacks_peer_of_pair());
         self.want_everywhere(id);
         // In the active configuration, such a service may be one of a guarded group.
         let is_guarded = |group: &Group| group.config.guard != Guard::Address;
-        let waits = self.is_file_unconfirmed && self.groups.iter().any(is_guarded);
+        let waits = self.is_memory_in_doubt
+            || (self.is_file_unconfirmed && self.groups.iter().any(is_guarded));
         let Some(group) = self.group(id) else { return };
         let up = || self.groups.iter().filter(|it| it.lifecycle.is_up());
         let is_needed =
@@ -67,6 +71,13 @@ impl<E: Driven> Node<E> {
             && !member.change.is_new()
             && self.engine.settings_in_force().1
             && self.engine.with_other_bindings().is_empty()
+    }
+
+    /// Returns whether the other node of a fenced pair, a quorum too, is unheard and may be on.
+    fn lacks_peer_of_pair(&self) -> bool {
+        let quorum = &self.engine.config().quorum;
+        let is_unheard = |node| self.ids().any(|id| self.engine.needs_fence(id, (node, None)));
+        quorum.modules().contains(&Module::TwoNodes) && quorum.nodes().iter().any(is_unheard)
     }
 
     fn want_everywhere(&mut self, id: GroupId) {

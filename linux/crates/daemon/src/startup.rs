@@ -158,7 +158,7 @@ fn prepare(
     let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());
     notifier.iter_mut().for_each(|it| _ = it.extend(first_sweep::longest(&settings)));
     let swept = first_sweep::sweep((&settings, &own, me), disk.reserved, &left, &mut jobs, logger);
-    let mut start = with_saved(Start::new(swept.map_err(refused)?), &disk, &outset);
+    let mut start = with_saved(Start::new(swept.map_err(refused)?), &disk, &outset, &file);
     start.watchdog = watchdog.open(&settings, me);
     let (now, texts) = (clock::now(), Texts::new(&settings, &keyring));
     let reachability = Reachability::new(links, (&settings, me), &keyring, now)
@@ -195,9 +195,9 @@ fn prepare(
 }
 
 /// Adds what earlier runs have saved.
-fn with_saved(mut start: Start, disk: &Disk, outset: &Outset) -> Start {
+fn with_saved(mut start: Start, disk: &Disk, outset: &Outset, file: &Loaded) -> Start {
+    outset.prepare(file, &mut start);
     start.tested_lines = disk.tested_lines;
-    start.last_read = (outset.last_read.digest, outset.last_read.epoch);
     start.stamps.clone_from(&disk.stamps);
     start
 }

@@ -328,6 +328,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "everywhere-by-an-old-memory",
+        "A node starts no service of every node that its file may guard, until others confirm it.",
+        &[Change {
+            file: "core/node/src/node.rs",
+            find: "is_memory_in_doubt: start.is_memory_in_doubt,",
+            replace: "is_memory_in_doubt: start.is_memory_in_doubt && false,",
+        }],
+    ),
+    caught(
+        "pair-confirms-its-own-memory",
+        "In a fenced pair, that takes the other node.",
+        &[Change {
+            file: "core/node/src/node/everywhere.rs",
+            find: "|| self.lacks_peer_of_pair())",
+            replace: "|| self.lacks_peer_of_pair() && false)",
+        }],
+    ),
+    caught(
         "consent-withdrawn-by-a-reload",
         "A node that has consented to a guard starts no instance by its own file.",
         &[Change {

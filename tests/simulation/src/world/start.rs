@@ -293,7 +293,7 @@ impl World {
         start.watchdog =
             if self.hosts.at(place).feeder.is_some() { Device::Opening } else { Device::Unusable };
         if let Some(outset) = &outset {
-            start.last_read = (outset.last_read.digest, outset.last_read.epoch);
+            outset.prepare(&file.loaded, &mut start);
         }
         self.leave_farewells(place, &engine);
         let node_config = self.node_config(number, &settings, config.me);

@@ -437,3 +437,31 @@ fn it_starts_again_if_the_change_is_taken_back_in_time() {
     world.run_for(10_000 * MS);
     assert!(world.runs_service(2, 0), "its consent is forgotten: {}", world.told());
 }
+
+#[test]
+fn a_node_that_was_away_does_not_start_what_its_file_may_guard() {
+    for (setup, is_cut_off) in [(guarded(), false), (guarded(), true), (fenced_pair(), true)] {
+        let (mut world, last) = (on_every_node(&setup), setup.nodes - 1);
+        edit(&mut world, 0, Edit::AddService, Delivery::ReloadedOnAll);
+        world.run_for(10_000 * MS);
+        world.apply(&Fault::Order { host: last, group: None, order: Order::Leave });
+        for change in [Edit::RemoveService, Edit::RenameService] {
+            world.run_for(10_000 * MS);
+            edit(&mut world, 0, change, Delivery::ReloadedOnAll);
+        }
+        world.run_for(10_000 * MS);
+        assert_eq!(epoch(&world), 3, "{}", world.told());
+        for other in (0..last).filter(|_| is_cut_off) {
+            world.apply(&Fault::Cut { from: other, to: last, link: None });
+            world.apply(&Fault::Cut { from: last, to: other, link: None });
+        }
+        world.start(last);
+        for step in 0..4000 {
+            world.run_for(5 * MS);
+            assert!(!world.runs_service(last, 0), "{}", world.told());
+            if step == 2000 {
+                world.apply(&Fault::Heal);
+            }
+        }
+    }
+}

@@ -552,8 +552,6 @@ fn a_service_of_every_node_is_not_guarded_while_a_dead_daemon_has_left_it_runnin
         let is_told = |trial: &Trial| trial.alert_says("beta", AlertKind::ServiceFailed, "www/db");
         trial.await_that("the failed stop is told", is_told);
         trial.expect_throughout(1000, "the change waits", |trial| epoch(trial) == before);
-        // Its monitor has failed, so beta has started it again, as the active configuration says.
-        remove(trial, "twice");
         remove(trial, "hangs");
         for name in ["beta", "alpha"] {
             trial.kill_all(name);

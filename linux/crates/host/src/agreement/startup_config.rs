@@ -5,6 +5,7 @@ use lifesign_core::engine::Engine;
 use lifesign_core::group::GroupSet;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::Start;
 
 use super::former_everywhere::{self, Consent};
 use super::{Known, Loaded, Unfit, names};
@@ -101,6 +102,15 @@ impl Outset {
     pub fn longest_promise(&self) -> Duration {
         let all = [Some(&self.in_force), self.read.as_ref()].into_iter().flatten();
         all.map(|known| known.agreed.timing.longest_promise).max().unwrap_or_default()
+    }
+
+    /// Tells the `start` of a node what is known of its `file`.
+    pub fn prepare(&self, file: &Loaded, start: &mut Start) {
+        start.last_read = (self.last_read.digest, self.last_read.epoch);
+        start.set_memory_in_doubt(moves::guards_former_everywhere(
+            &self.in_force.agreed,
+            &file.settings,
+        ));
     }
 
     /// Tells a new `engine` what it has to know before anything else.
