@@ -346,6 +346,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "old-programs-under-a-refused-file",
+        "A node does not run the programs that its file has exchanged.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/startup_config.rs",
+            find: ".is_ok_and(has_same_digest) =>",
+            replace: ".is_ok_and(has_same_digest) && false =>",
+        }],
+    ),
+    caught(
         "consent-withdrawn-by-a-reload",
         "A node that has consented to a guard starts no instance by its own file.",
         &[Change {

@@ -193,3 +193,25 @@ fn another_key_of_a_storage_fence_waits_for_all_nodes_and_restarts_the_fenced_gr
     let digest = |key| next.followed_by(&loaded(&with(key)), (ALPHA, "alpha")).unwrap().digest();
     assert_eq!(["b1", "b2", "b3"].map(|key| digest(key) == next.digest()), [false, true, false]);
 }
+
+#[test]
+fn a_node_does_not_start_with_its_old_programs_if_its_file_has_exchanged_them() {
+    let with = |programs: [&str; 2]| {
+        let group = |(at, program)| {
+            format!(
+                "[[group]]\nname = 'g{at}'\naddresses = ['10.9.0.{at}/24']\nguard = 'stop'\n\
+                 service = [{{ name = 'app', start = ['/{program}'], stop = ['/stop'] }}]\n"
+            )
+        };
+        (1..).zip(programs).map(group).fold(EXAMPLE.to_owned(), |text, group| text + &group)
+    };
+    let (active, exchanged) = (with(["pg", "nfs"]), with(["nfs", "pg"]));
+    let starts = |file: &str| {
+        let (memory, parse) =
+            (memory(&active, &[&active]), |text: &str| Ok::<_, Unfit>(loaded(text)));
+        Outset::new(&loaded(file), (ALPHA, "alpha"), memory, parse).is_ok()
+    };
+    assert!(!starts(&exchanged));
+    // The other nodes then tell it what is active.
+    assert!(starts(&exchanged.replace("10.9.0.1", "10.9.0.3")));
+}
