@@ -193,6 +193,8 @@ pub struct ServiceConfig {
     pub restarts: u32,
     /// Whether its start may have handed its work to a program that a cancellation does not reach.
     pub(crate) may_delegate: bool,
+    /// How one on every node is started, without the names that its `program` includes.
+    pub(crate) start: Fingerprint,
 }
 
 #[cfg(feature = "__internal")]
@@ -200,6 +202,11 @@ impl ServiceConfig {
     /// Says whether its start can go on after it was cancelled, unnoticed by a stop.
     pub const fn set_delegating(&mut self, may_delegate: bool) {
         self.may_delegate = may_delegate;
+    }
+
+    /// Makes it a service on every node, which is known as this `instance` of its program.
+    pub const fn set_instance(&mut self, instance: Fingerprint) {
+        (self.start, self.program) = (self.program, instance);
     }
 }
 

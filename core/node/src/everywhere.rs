@@ -120,6 +120,18 @@ impl Everywhere {
             .rfind(|old| self.wanted.iter().all(|new| new.program != old.program))
     }
 
+    /// Returns the service that has to start now.
+    pub(crate) fn unstarted(&self) -> Option<&ServiceConfig> {
+        let is_idle = self.changing.is_none() && self.next_start.is_none();
+        self.wanted.get(self.stack.len()).filter(|_| is_idle)
+    }
+
+    /// Returns the services whose stop may be still to come.
+    pub(crate) fn stoppable(&self) -> impl Iterator<Item = &ServiceConfig> {
+        let untried = self.inherited.iter().filter(|old| old.failure.is_none());
+        self.stack.iter().map(|service| &service.present).chain(untried.map(|old| &old.config))
+    }
+
     /// Has these services run from now on.
     pub(crate) fn want(&mut self, wanted: &[ServiceConfig], now: Instant) {
         self.restarts.retain(|(_, end)| now < *end);

@@ -7,6 +7,7 @@ use lifesign_core::quorum::Module;
 use lifesign_core::time::Instant;
 
 use super::{Group, Node};
+use crate::config::ServiceConfig;
 use crate::effect::Effect;
 use crate::engine::Driven;
 use crate::everywhere::{Allowed, Command, Everywhere};
@@ -37,7 +38,7 @@ impl<E: Driven> Node<E> {
     /// Takes in such a service that may run although this daemon has not started it. The group `id`
     /// takes it over if it has that service, and stops it otherwise.
     #[cfg(feature = "__internal")]
-    pub fn inherit_everywhere(&mut self, id: GroupId, service: crate::config::ServiceConfig) {
+    pub fn inherit_everywhere(&mut self, id: GroupId, service: ServiceConfig) {
         if let Some(group) = self.groups.get_mut(id.index()) {
             group.everywhere.inherit(service);
         }
@@ -54,6 +55,7 @@ impl<E: Driven> Node<E> {
         let waits = self.is_memory_in_doubt
             || (self.is_file_unconfirmed && self.groups.iter().any(is_guarded));
         let Some(group) = self.group(id) else { return };
+        let waits = waits || group.everywhere.unstarted().is_some_and(|next| self.is_moving(next));
         let up = || self.groups.iter().filter(|it| it.lifecycle.is_up());
         let is_needed =
             group.everywhere.condemned().any(|name| up().any(|it| it.checks.needs(name)));
@@ -61,6 +63,17 @@ impl<E: Driven> Node<E> {
             let may = Allowed { start: !waits, stop: !is_needed };
             group.everywhere.tend(id, may, &mut self.out, self.now);
         }
+    }
+
+    /// Returns whether a group has yet to stop a service that it has lost, and that is started like
+    /// the `next` one. That stop would end both.
+    fn is_moving(&self, next: &ServiceConfig) -> bool {
+        self.groups.iter().any(|group| {
+            let stays = |old: &ServiceConfig| {
+                group.config.everywhere.iter().any(|new| new.program == old.program)
+            };
+            group.everywhere.stoppable().any(|old| old.start == next.start && !stays(old))
+        })
     }
 
     /// Returns whether a quorum has had time to object to the settings that this node runs with.

@@ -165,7 +165,7 @@ fn service(service: &Service, group: &str) -> ServiceConfig {
 /// Returns what the node knows of a service of `group` that runs on every node.
 pub fn everywhere_service(written: &Service, group: &str) -> ServiceConfig {
     let mut config = service(written, group);
-    config.program = everywhere_fingerprint(written, group);
+    config.set_instance(everywhere_fingerprint(written, group));
     config
 }
 

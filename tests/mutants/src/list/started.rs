@@ -355,6 +355,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "moved-instance-stopped-after-its-start",
+        "A service of every node starts in its new group only after its stop in the old one.",
+        &[Change {
+            file: "core/node/src/node/everywhere.rs",
+            find: "old.start == next.start &&",
+            replace: "false && old.start == next.start &&",
+        }],
+    ),
+    caught(
         "consent-withdrawn-by-a-reload",
         "A node that has consented to a guard starts no instance by its own file.",
         &[Change {

@@ -465,3 +465,17 @@ fn a_node_that_was_away_does_not_start_what_its_file_may_guard() {
         }
     }
 }
+
+#[test]
+fn one_whose_group_is_renamed_starts_only_after_the_stop_under_its_old_name() {
+    let mut world = on_every_node(&Setup { guard: Guard::Address, ..guarded() });
+    world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::Slow(50 * MS) });
+    edit(&mut world, 0, Edit::RenameGroup, Delivery::ReloadedOnAll);
+    for _ in 0..2000 {
+        world.run_for(5 * MS);
+        let alerts = world.daemon(2).unwrap().alerts();
+        let has_died = alerts.iter().any(|(alert, _)| matches!(alert, Alert::Everywhere(..)));
+        assert!(!has_died, "{}", world.told());
+    }
+    assert!(world.runs_service(2, 0) && epoch(&world) == 2, "{}", world.told());
+}
