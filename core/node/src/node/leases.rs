@@ -1,6 +1,7 @@
 //! What ends with a group's authority: the lease of its addresses, and the feeding of the watchdog.
 
 use lifesign_core::group::{GroupId, Role};
+use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 
 use super::Node;
@@ -23,8 +24,14 @@ impl<E: Driven> Node<E> {
         }
         self.feed_watchdog();
         let sweep_wait = self.sweep_wait(id);
+        let is_alone = self.engine.member().peers.alive().iter().all(NodeId::is_witness);
         let group = self.groups.get_mut(id.index())?;
-        if group.checks.of_needed_services().any(|it| it.verdict != Some(true)) {
+        let is_starting = group.checks.of_needed_services().any(|check| check.verdict.is_none());
+        if is_starting && is_alone {
+            // A change has just added the service, and no other node would serve sooner.
+            group.retry = Some(self.now + self.config.retry);
+            return None;
+        } else if group.checks.of_needed_services().any(|it| it.verdict != Some(true)) {
             // The claim was made while the service ran.
             return group.lifecycle.acquired(false);
         }

@@ -364,6 +364,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "lone-node-gives-up-on-a-starting-service",
+        "A single node waits for a service that a change has given `everywhere`.",
+        &[Change {
+            file: "core/node/src/node/leases.rs",
+            find: "if is_starting && is_alone",
+            replace: "if is_starting && is_alone && false",
+        }],
+    ),
+    caught(
         "consent-withdrawn-by-a-reload",
         "A node that has consented to a guard starts no instance by its own file.",
         &[Change {
