@@ -483,6 +483,8 @@ fn one_whose_group_is_renamed_starts_only_after_the_stop_under_its_old_name() {
 #[test]
 fn a_single_node_serves_again_as_soon_as_a_service_has_got_everywhere() {
     let mut world = World::running(Setup { nodes: 1, ..guarded() }, 1);
+    // The claim then follows the change in the same turn.
+    world.apply(&Fault::SaveSlow { host: 0, span: 3 * MS });
     edit(&mut world, 0, Edit::Everywhere, Delivery::Reloaded);
     world.run_for(10_000 * MS);
     assert!(epoch(&world) == 1 && world.holder(0) == Some(0), "{}", world.told());
