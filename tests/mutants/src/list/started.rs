@@ -350,8 +350,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A node does not run the programs that its file has exchanged.",
         &[Change {
             file: "linux/crates/host/src/agreement/startup_config.rs",
-            find: ".is_ok_and(has_same_digest) =>",
-            replace: ".is_ok_and(has_same_digest) && false =>",
+            find: "Unfit::Swapped { .. }) =>",
+            replace: "Unfit::Swapped { .. }) if false =>",
         }],
     ),
     caught(

@@ -75,7 +75,11 @@ impl Outset {
                 Known::new(&active, text.numbers.clone(), me)
             }
         };
-        let own = own_file(&in_force, file, me).map_err(Unstartable::File)?;
+        let own = match in_force.followed_by(file, me) {
+            // It would run its remembered programs, and the others may run those of the file.
+            Err(swapped @ Unfit::Swapped { .. }) => return Err(Unstartable::File(swapped)),
+            own => own.ok(),
+        };
         let digest = own.as_ref().map_or(last.digest, Known::plain);
         let epoch =
             if is_earlier || digest == last.digest { last.epoch } else { record.version.epoch };
@@ -123,16 +127,6 @@ impl Outset {
         }
         engine.agree_from_first_meeting(self.in_force.terms(), self.record.is_some());
         engine.set_names(names(&self.running(), self.me));
-    }
-}
-
-/// Returns a `file` that can follow the settings `in_force`. Without it the node runs their
-/// programs, so it must not start if others may run those of the file under the same digest.
-fn own_file(in_force: &Known, file: &Loaded, me: (NodeId, &str)) -> Result<Option<Known>, Unfit> {
-    let has_same_digest = |own: Known| own.digest() == in_force.digest();
-    match in_force.followed_by(file, me) {
-        Err(unfit) if in_force.number(file, me).is_ok_and(has_same_digest) => Err(unfit),
-        own => Ok(own.ok()),
     }
 }
 

@@ -212,6 +212,6 @@ fn a_node_does_not_start_with_its_old_programs_if_its_file_has_exchanged_them() 
         Outset::new(&loaded(file), (ALPHA, "alpha"), memory, parse).is_ok()
     };
     assert!(!starts(&exchanged));
-    // The other nodes then tell it what is active.
-    assert!(starts(&exchanged.replace("10.9.0.1", "10.9.0.3")));
+    assert!(!starts(&exchanged.replace("10.9.0.1", "10.9.0.3")));
+    assert!(starts(&with(["new", "nfs"])));
 }
