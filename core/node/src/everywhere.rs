@@ -120,10 +120,9 @@ impl Everywhere {
             .rfind(|old| self.wanted.iter().all(|new| new.program != old.program))
     }
 
-    /// Returns the service that has to start now.
+    /// Returns the service that has to start next, unless a command is under way.
     pub(crate) fn unstarted(&self) -> Option<&ServiceConfig> {
-        let is_idle = self.changing.is_none() && self.next_start.is_none();
-        self.wanted.get(self.stack.len()).filter(|_| is_idle)
+        self.wanted.get(self.stack.len()).filter(|_| self.changing.is_none())
     }
 
     /// Returns the services whose stop may be still to come.

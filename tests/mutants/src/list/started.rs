@@ -373,6 +373,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "instance-of-a-removed-group-is-shared",
+        "No group takes over an instance that a removed group is going to stop.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/former_everywhere.rs",
+            find: "let is_kept = is_moved ||",
+            replace: "let is_kept = is_moved && false ||",
+        }],
+    ),
+    caught(
         "consent-withdrawn-by-a-reload",
         "A node that has consented to a guard starts no instance by its own file.",
         &[Change {

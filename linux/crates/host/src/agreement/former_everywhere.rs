@@ -20,7 +20,7 @@ use lifesign_node::engine::Driven;
 use lifesign_node::reload::{File, Proposal};
 
 use super::{Agreement, Known, Running};
-use crate::config::change::moves;
+use crate::config::change::moves::{self, ServiceSet};
 use crate::config::health_check::{Check, Probe};
 use crate::config::{Config, Group};
 use crate::process::everywhere::Everywhere;
@@ -104,7 +104,12 @@ impl Consent {
 /// Lets this node's `own` settings keep the `active` services of every node and health checks, as
 /// far as they rest on a `file` that has to be agreed on.
 pub(super) fn keep(own: &mut Config, active: &Config, file: &Config) {
-    let is_kept = moves::gives_everywhere_to_holder(active, file);
+    // The stop for a removed group comes after the agreement, and would end a successor too.
+    let removed = active.groups.iter().filter(|old| file.group(&old.name).is_none());
+    let going = ServiceSet::new(removed.flat_map(|old| &old.everywhere));
+    let mut coming = file.groups.iter().flat_map(|new| &new.everywhere);
+    let is_moved = coming.any(|new| going.has_program_of(new));
+    let is_kept = is_moved || moves::gives_everywhere_to_holder(active, file);
     for (group, old) in own.groups.iter_mut().zip(&active.groups) {
         let is_removed = !old.everywhere.is_empty() && file.group(&old.name).is_none();
         if group.name == old.name && (is_kept || is_removed) {

@@ -215,3 +215,14 @@ fn a_node_does_not_start_with_its_old_programs_if_its_file_has_exchanged_them() 
     assert!(!starts(&exchanged.replace("10.9.0.1", "10.9.0.3")));
     assert!(starts(&with(["new", "nfs"])));
 }
+
+#[test]
+fn a_service_of_every_node_leaves_a_removed_group_only_with_the_agreement() {
+    let proxy = "service = [{ name = 'proxy', agent = 'lsb:proxy', everywhere = true }]\n";
+    let group = |at: u8| format!("[[group]]\nname = 'g{at}'\naddresses = ['10.9.0.{at}/24']\n");
+    let active = format!("{EXAMPLE}{}{proxy}{}", group(1), group(2));
+    let file = format!("{EXAMPLE}{}{proxy}", group(2));
+    let running = start(&file, memory(&active, &[&active])).running();
+    let owners = running.groups.iter().filter(|group| !group.everywhere.is_empty());
+    assert_eq!(owners.map(|group| &group.name).collect::<Vec<_>>(), ["g1"]);
+}

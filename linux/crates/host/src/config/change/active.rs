@@ -36,7 +36,8 @@ impl Change {
             let is_up = here.up.contains(id);
             if is_up && group.name != own.name {
                 // What still stops here answers for nothing any more.
-                *group = Group { addresses: Vec::new(), routes: Vec::new(), ..own.clone() };
+                let (addresses, routes, everywhere) = Default::default();
+                *group = Group { addresses, routes, everywhere, ..own.clone() };
             } else if is_up {
                 group.services.clone_from(&own.services);
                 group.addresses_last = own.addresses_last;
