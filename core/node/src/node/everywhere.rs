@@ -86,6 +86,12 @@ impl<E: Driven> Node<E> {
             && self.engine.with_other_bindings().is_empty()
     }
 
+    /// Returns whether its services on every node start only after a fence. Only a claim lets a
+    /// person confirm that, so the groups must not wait for them.
+    pub(super) fn starts_after_fence(&self) -> bool {
+        self.is_memory_in_doubt && self.lacks_peer_of_pair()
+    }
+
     /// Returns whether the other node of a fenced pair, a quorum too, is unheard and may be on.
     fn lacks_peer_of_pair(&self) -> bool {
         let quorum = &self.engine.config().quorum;

@@ -302,7 +302,8 @@ impl<E: Driven> Node<E> {
     }
 
     pub(super) fn tell_able(&mut self, id: GroupId) {
-        let is_promotable = self.is_promotable(id);
+        let (is_promotable, starts_after_fence) =
+            (self.is_promotable(id), self.starts_after_fence());
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let lacks_watchdog = self.config.requires_watchdog
             && group.config.watchdog.is_some()
@@ -317,7 +318,7 @@ impl<E: Driven> Node<E> {
             && group
                 .checks
                 .of_needed_services()
-                .all(|it| it.verdict.unwrap_or_else(|| role.is_up()))
+                .all(|it| it.verdict.unwrap_or_else(|| role.is_up() || starts_after_fence))
             && group.failures.penalised_until(self.now).is_none()
             && !group.failures.is_pausing()
             && is_promotable

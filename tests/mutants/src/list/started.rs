@@ -382,6 +382,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "doubt-withholds-the-claim",
+        "A node of a pair that waits for a fence lets a person confirm it.",
+        &[Change {
+            file: "core/node/src/node/fitness.rs",
+            find: "role.is_up() || starts_after_fence)",
+            replace: "role.is_up() || starts_after_fence && false)",
+        }],
+    ),
+    caught(
         "consent-withdrawn-by-a-reload",
         "A node that has consented to a guard starts no instance by its own file.",
         &[Change {
