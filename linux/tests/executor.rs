@@ -15,6 +15,9 @@ use lifesign::process::executor::server::{serve, serve_with};
 use lifesign::process::executor::{
     Executor, INPUT_LEN_MAX, OUTPUT_LEN_MAX, SubmitError, pair, start,
 };
+use lifesign_host::process::executor::ExecutorExt;
+use lifesign_host::process::executor::backlog::Urgency;
+use lifesign_host::process::executor::message::{Run, Ties};
 use lifesign_test_runner::needs;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::signal::{Signal, kill};
@@ -100,6 +103,24 @@ fn commands_run_beside_one_another() {
     replies.sort_by_key(|(id, ..)| *id);
     assert_eq!(replies[0], (1, Outcome::Exited(0), "met\n".into()));
     assert_eq!(replies[1], (2, Outcome::Exited(0), String::new()));
+    end(executor, server);
+}
+
+#[test]
+fn a_stop_and_a_health_check_pass_the_monitors_that_a_slow_executor_has_not_begun() {
+    const MONITORS: usize = 40;
+    let (client, server) = pair().unwrap();
+    let mut executor = Executor::new(client);
+    let urgencies = [Urgency::Monitor; MONITORS].into_iter();
+    for (id, urgency) in (0..).zip(urgencies.chain([Urgency::Check, Urgency::Change])) {
+        // A program that cannot be named ends at the moment when it is begun.
+        let run = Run { command: Command::default(), ties: Ties { urgency, ..Ties::default() } };
+        executor.submit_packet(&run.packet(id)).unwrap();
+    }
+    let server = thread::spawn(move || serve(vec![server]));
+    let begun: Vec<_> = (0..MONITORS + 2).map(|_| reply(&mut executor).0 as usize).collect();
+    let expected: Vec<_> = [MONITORS, MONITORS + 1].into_iter().chain(0..MONITORS).collect();
+    assert_eq!(begun, expected);
     end(executor, server);
 }
 

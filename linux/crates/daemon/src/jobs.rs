@@ -202,7 +202,10 @@ impl Jobs {
     /// Nothing was asked for.
     pub(super) fn submit_work(&mut self, job: Job, work: Work) -> Result<(), SubmitError> {
         match work {
-            Work::Run(run) => self.hand_over(job, |id| run.packet(id)),
+            Work::Run(mut run) => {
+                run.ties.urgency = job.urgency();
+                self.hand_over(job, |id| run.packet(id))
+            }
             Work::Order(order) => self.submit(job, |id| Request::Work { id, order }),
         }
     }

@@ -184,6 +184,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "stop-waits-for-all-forks",
+        "A stop passes the health checks and monitors that the executor has not begun.",
+        &[Change {
+            file: "linux/crates/host/src/process/executor/attempt.rs",
+            find: "_ if self.is_cancelled || urgency",
+            replace: "_ if true || self.is_cancelled || urgency",
+        }],
+    ),
+    caught(
         "stopped-executor-delays-a-stop",
         "A stop wakes an executor that a signal has stopped.",
         &[Change {

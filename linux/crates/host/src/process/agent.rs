@@ -202,6 +202,7 @@ pub fn run(
         // A command with a turn is ended by the next one.
         is_start: action == Action::Start && turn.is_none(),
         turn,
+        ..Ties::default()
     };
     Some(Run { command, ties })
 }

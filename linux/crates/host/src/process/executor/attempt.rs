@@ -17,6 +17,7 @@ use lifesign_os::sys::lifeline::Lifeline;
 use nix::errno::Errno;
 use nix::sys::eventfd::EventFd;
 
+use super::backlog::Urgency;
 use super::message::{Outcome, Run, Secret};
 use super::running::{Prepared, Remains, Running};
 use super::table;
@@ -40,6 +41,14 @@ enum Stage {
     /// A thread reads the files that it needs.
     Reading(Receiver<io::Result<Prepared>>),
     Running(Box<Running>),
+}
+
+/// Where a health check or monitor stands among those that wait to begin. The least is next.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    Untried(Urgency),
+    /// It has been due for another try since this moment.
+    Again(Instant),
 }
 
 /// The end of a command.
@@ -107,6 +116,10 @@ impl Attempt {
 
     /// Does what is due, and returns how the command has ended if it has.
     pub(super) fn step(&mut self, readers: &mut Readers, now: Instant) -> Option<Ended> {
+        // The time of a question does not run while it lets others pass.
+        if let Some(Rank::Untried(_)) = self.rank(now) {
+            self.asked = now;
+        }
         let is_late = self.obstacle.is_some() || matches!(self.stage, Stage::Reading(_));
         let tried = match &mut self.stage {
             Stage::Running(running) => match running.step(now)? {
@@ -129,6 +142,19 @@ impl Attempt {
             Err(error) => (self.stage, self.obstacle) = (Stage::Due(now + AGAIN), Some(error)),
         }
         None
+    }
+
+    /// Returns its rank, if it is a question and [`step`](Self::step) would begin it.
+    pub(super) fn rank(&self, now: Instant) -> Option<Rank> {
+        let urgency = self.run.ties.urgency;
+        match self.stage {
+            _ if self.is_cancelled || urgency == Urgency::Change => None,
+            Stage::Due(_) if self.obstacle.is_none() => Some(Rank::Untried(urgency)),
+            Stage::Due(due) if (due..self.run.command.deadline(self.asked)).contains(&now) => {
+                Some(Rank::Again(due))
+            }
+            _ => None,
+        }
     }
 
     /// Returns whether [`step`](Self::step) may have work although no descriptor is readable.

@@ -2,11 +2,12 @@
 //!
 //! Nothing is refused for lack of room. Whatever changes something goes first and at once. Health
 //! checks and monitors wait for a place, so that thousands of them take neither the processors nor
-//! the descriptors that a stop needs. Their timeouts begin when they get it.
+//! the descriptors that a stop needs.
 
 use std::collections::VecDeque;
 
 use lifesign_core::time::{Duration, Instant};
+use serde::{Deserialize, Serialize};
 
 /// How many questions run that have only just begun.
 const MOST_YOUNG: usize = 32;
@@ -14,9 +15,10 @@ const MOST_YOUNG: usize = 32;
 const YOUTH: Duration = Duration::from_millis(50);
 
 /// Which requests go first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Urgency {
     /// It waits for no place.
+    #[default]
     Change,
     /// A health check, which fails if it is late.
     Check,

@@ -7,6 +7,7 @@ use lifesign_net::connections::Connection;
 use lifesign_net::connections::destroy::Destroyed;
 use serde::{Deserialize, Serialize};
 
+use super::backlog::Urgency;
 use super::identity::Identity;
 use crate::config;
 use crate::config::model::agent::OURSELVES;
@@ -111,6 +112,8 @@ pub struct Ties {
     /// Whether it starts a service. Such a command is killed if the executor dies, since nobody
     /// would end it at its timeout.
     pub is_start: bool,
+    /// Which commands it lets pass while it has not begun.
+    pub urgency: Urgency,
 }
 
 /// A service, as the commands of one daemon and its supervisor name it.

@@ -204,9 +204,15 @@ impl Server {
         }
     }
 
+    /// Begins only one health check or monitor. On a busy machine hundreds can pile up here, and
+    /// no stop would be read or answered until all of them were forked.
     fn step_commands(&mut self, readable: &BTreeSet<RawFd>) {
         let now = clock::now();
+        let mut next = self.commands.attempts().filter_map(|attempt| attempt.rank(now)).min();
         self.commands.step(|Owner { client, id }, attempt| {
+            if attempt.rank(now).is_some_and(|rank| next.take_if(|next| *next == rank).is_none()) {
+                return false;
+            }
             let has_news = attempt.descriptors().any(|fd| readable.contains(&fd.as_raw_fd()));
             let is_due = has_news || attempt.is_due(now);
             let ended = is_due.then(|| attempt.step(&mut self.readers, now)).flatten();
