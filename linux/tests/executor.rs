@@ -107,20 +107,18 @@ fn commands_run_beside_one_another() {
 }
 
 #[test]
-fn a_stop_and_a_health_check_pass_the_monitors_that_a_slow_executor_has_not_begun() {
-    const MONITORS: usize = 40;
+fn a_stop_passes_the_questions_that_have_piled_up_and_these_take_turns() {
     let (client, server) = pair().unwrap();
     let mut executor = Executor::new(client);
-    let urgencies = [Urgency::Monitor; MONITORS].into_iter();
-    for (id, urgency) in (0..).zip(urgencies.chain([Urgency::Check, Urgency::Change])) {
-        // A program that cannot be named ends at the moment when it is begun.
+    let questions = [[Urgency::Check; 4], [Urgency::Monitor; 4]].into_iter().flatten();
+    for (id, urgency) in (0..).zip(questions.chain([Urgency::Change])) {
+        // A command without a program ends at the moment when it is begun.
         let run = Run { command: Command::default(), ties: Ties { urgency, ..Ties::default() } };
         executor.submit_packet(&run.packet(id)).unwrap();
     }
     let server = thread::spawn(move || serve(vec![server]));
-    let begun: Vec<_> = (0..MONITORS + 2).map(|_| reply(&mut executor).0 as usize).collect();
-    let expected: Vec<_> = [MONITORS, MONITORS + 1].into_iter().chain(0..MONITORS).collect();
-    assert_eq!(begun, expected);
+    let begun: [u32; 9] = std::array::from_fn(|_| reply(&mut executor).0);
+    assert_eq!(begun, [0, 4, 8, 1, 5, 2, 6, 3, 7]);
     end(executor, server);
 }
 

@@ -43,14 +43,6 @@ enum Stage {
     Running(Box<Running>),
 }
 
-/// Where a health check or monitor stands among those that wait to begin. The least is next.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
-    Untried(Urgency),
-    /// It has been due for another try since this moment.
-    Again(Instant),
-}
-
 /// The end of a command.
 pub(super) struct Ended {
     pub(super) outcome: Outcome,
@@ -117,7 +109,7 @@ impl Attempt {
     /// Does what is due, and returns how the command has ended if it has.
     pub(super) fn step(&mut self, readers: &mut Readers, now: Instant) -> Option<Ended> {
         // The time of a question does not run while it lets others pass.
-        if let Some(Rank::Untried(_)) = self.rank(now) {
+        if self.waiting_since(now).is_some() && self.obstacle.is_none() {
             self.asked = now;
         }
         let is_late = self.obstacle.is_some() || matches!(self.stage, Stage::Reading(_));
@@ -144,17 +136,13 @@ impl Attempt {
         None
     }
 
-    /// Returns its rank, if it is a question and [`step`](Self::step) would begin it.
-    pub(super) fn rank(&self, now: Instant) -> Option<Rank> {
-        let urgency = self.run.ties.urgency;
-        match self.stage {
-            _ if self.is_cancelled || urgency == Urgency::Change => None,
-            Stage::Due(_) if self.obstacle.is_none() => Some(Rank::Untried(urgency)),
-            Stage::Due(due) if (due..self.run.command.deadline(self.asked)).contains(&now) => {
-                Some(Rank::Again(due))
-            }
-            _ => None,
-        }
+    /// Returns since when it waits, if it is a question and [`step`](Self::step) would begin it.
+    pub(super) fn waiting_since(&self, now: Instant) -> Option<Instant> {
+        let Stage::Due(due) = self.stage else { return None };
+        let is_question = self.run.ties.urgency != Urgency::Change;
+        let is_over =
+            self.obstacle.is_some() && now.has_reached(self.run.command.deadline(self.asked));
+        (is_question && !self.is_cancelled && !is_over && now.has_reached(due)).then_some(due)
     }
 
     /// Returns whether [`step`](Self::step) may have work although no descriptor is readable.

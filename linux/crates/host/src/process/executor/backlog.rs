@@ -14,8 +14,8 @@ const MOST_YOUNG: usize = 32;
 /// After so long a question is taken to wait for something, and to need no processor.
 const YOUTH: Duration = Duration::from_millis(50);
 
-/// Which requests go first.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// Which requests go first. Health checks and monitors take turns, so that neither starve.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Urgency {
     /// It waits for no place.
     #[default]
@@ -23,6 +23,10 @@ pub enum Urgency {
     /// A health check, which fails if it is late.
     Check,
     Monitor,
+}
+
+impl Urgency {
+    pub(super) const ALL: [Self; 3] = [Self::Change, Self::Check, Self::Monitor];
 }
 
 /// A request, under the number by which it is answered.
@@ -41,6 +45,8 @@ pub struct Backlog {
     /// The earliest first.
     placed: Vec<Placed>,
     places: usize,
+    /// Whether the last place has gone to a health check.
+    is_monitor_next: bool,
 }
 
 #[derive(Debug)]
@@ -52,7 +58,7 @@ struct Placed {
 impl Backlog {
     /// Begins with so many `places` for questions.
     pub fn new(places: usize) -> Self {
-        Self { queues: Default::default(), placed: Vec::new(), places }
+        Self { queues: Default::default(), placed: Vec::new(), places, is_monitor_next: false }
     }
 
     pub fn push(&mut self, request: Waiting) {
@@ -62,10 +68,16 @@ impl Backlog {
     /// Offers each request whose turn it is to `hand_over`, until that does not take one.
     pub fn flush(&mut self, now: Instant, mut hand_over: impl FnMut(&Waiting) -> bool) {
         while self.next_turn().is_some_and(|turn| now.has_reached(turn)) {
-            let queue = self.queues.iter_mut().find(|queue| !queue.is_empty());
+            let [changes, checks, monitors] = &mut self.queues;
+            let questions =
+                if self.is_monitor_next { [monitors, checks] } else { [checks, monitors] };
+            let queue = [changes].into_iter().chain(questions).find(|queue| !queue.is_empty());
             let Some(queue) = queue.filter(|queue| hand_over(&queue[0])) else { return };
-            let question = queue.pop_front().filter(|taken| taken.urgency != Urgency::Change);
-            self.placed.extend(question.map(|taken| Placed { id: taken.id, since: now }));
+            if let Some(taken) = queue.pop_front().filter(|taken| taken.urgency != Urgency::Change)
+            {
+                self.is_monitor_next = taken.urgency == Urgency::Check;
+                self.placed.push(Placed { id: taken.id, since: now });
+            }
         }
     }
 
@@ -114,6 +126,14 @@ mod tests {
             true
         });
         ids
+    }
+
+    #[test]
+    fn health_checks_and_monitors_take_turns() {
+        let mut backlog = Backlog::new(5);
+        push(&mut backlog, 0..10, Urgency::Check);
+        push(&mut backlog, 10..20, Urgency::Monitor);
+        assert_eq!(flush(&mut backlog, Instant::ZERO), [0, 10, 1, 11, 2]);
     }
 
     #[test]

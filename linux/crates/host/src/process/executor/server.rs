@@ -23,8 +23,9 @@ use nix::unistd::Pid;
 
 use super::MESSAGE_LEN_MAX;
 use super::attempt::{Attempt, Ended, Readers};
+use super::backlog::Urgency;
 use super::message::{Reply, Request, Run, Ties};
-use super::table::{Owner, Table};
+use super::table::{Attempt as _, Owner, Table};
 use super::work::{self, Work, Worker};
 
 /// Serves `clients` until all of them have closed their end, ends all but the stops of services,
@@ -204,13 +205,20 @@ impl Server {
         }
     }
 
-    /// Begins only one health check or monitor. On a busy machine hundreds can pile up here, and
-    /// no stop would be read or answered until all of them were forked.
+    /// Begins only the health check and the monitor that have waited longest. On a busy machine
+    /// hundreds can pile up here, and no stop would be read or answered until all were forked.
     fn step_commands(&mut self, readable: &BTreeSet<RawFd>) {
         let now = clock::now();
-        let mut next = self.commands.attempts().filter_map(|attempt| attempt.rank(now)).min();
+        let mut earliest = Urgency::ALL.map(|urgency| {
+            let alike =
+                self.commands.attempts().filter(|attempt| attempt.run().ties.urgency == urgency);
+            alike.filter_map(|attempt| attempt.waiting_since(now)).min()
+        });
         self.commands.step(|Owner { client, id }, attempt| {
-            if attempt.rank(now).is_some_and(|rank| next.take_if(|next| *next == rank).is_none()) {
+            let earliest = &mut earliest[attempt.run().ties.urgency as usize];
+            if let Some(since) = attempt.waiting_since(now)
+                && earliest.take_if(|earliest| *earliest == since).is_none()
+            {
                 return false;
             }
             let has_news = attempt.descriptors().any(|fd| readable.contains(&fd.as_raw_fd()));
