@@ -135,12 +135,13 @@ impl Checks {
         self.sum_up(now);
     }
 
-    /// Takes in how the service of a check is.
-    pub(crate) fn set_verdict(&mut self, at: usize, verdict: Option<bool>, now: Instant) {
-        if let Some(check) = self.all.get_mut(at).filter(|it| it.verdict != verdict) {
-            (check.verdict, check.since) = (verdict, now);
-            self.sum_up(now);
-        }
+    /// Takes in how the service of a check is, and returns whether that is news.
+    pub(crate) fn set_verdict(&mut self, at: usize, verdict: Option<bool>, now: Instant) -> bool {
+        let changed = self.all.get_mut(at).filter(|check| check.verdict != verdict);
+        let Some(check) = changed else { return false };
+        (check.verdict, check.since) = (verdict, now);
+        self.sum_up(now);
+        true
     }
 
     /// Returns the checks of the services without which the group does not run.
@@ -174,6 +175,12 @@ impl Checks {
     #[must_use]
     pub const fn is_ready(&self) -> bool {
         self.is_ready
+    }
+
+    /// Returns whether that would be so if the services that have not answered yet were well.
+    pub(crate) fn is_ready_but_for_services(&self) -> bool {
+        let is_known = |check: &Check| check.verdict.is_some() || check.config.service.is_some();
+        !self.has_failed() && self.all.iter().all(is_known)
     }
 
     /// Returns whether a check without a weight has failed.

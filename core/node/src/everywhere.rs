@@ -156,6 +156,13 @@ impl Everywhere {
         }
     }
 
+    /// Has each service that is monitored asked at once.
+    pub(crate) fn monitor_now(&mut self, now: Instant) {
+        for service in &mut self.stack {
+            service.monitor_due = service.monitor_due.map(|_| now);
+        }
+    }
+
     /// Forgets the restarts, and ends a pause.
     pub(crate) fn forgive(&mut self) {
         self.restarts.clear();
@@ -355,5 +362,19 @@ impl Everywhere {
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let monitors = self.stack.iter().map(|it| it.monitor_due);
         monitors.chain([self.next_start, self.next_stop]).flatten().min()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The caller decides whether it may start before the turn in which its pause ends.
+    #[test]
+    fn a_service_is_the_next_to_start_also_during_its_pause() {
+        let (mut services, service) = (Everywhere::default(), ServiceConfig::default());
+        services.want(&[service], Instant::ZERO);
+        services.next_start = Some(Instant::ZERO + BACK_OFF);
+        assert_eq!(services.unstarted(), Some(&service));
     }
 }

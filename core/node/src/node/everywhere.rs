@@ -118,7 +118,7 @@ impl<E: Driven> Node<E> {
             // A group that is disabled misses nothing.
             let health = health.filter(|is_well| *is_well || !self.engine.is_disabled(id));
             if let Some(group) = self.groups.get_mut(id.index()) {
-                group.checks.set_verdict(at, health, self.now);
+                self.rehearsing.is_touched |= group.checks.set_verdict(at, health, self.now);
             }
         }
     }
@@ -131,8 +131,14 @@ impl<E: Driven> Node<E> {
             group.everywhere.handle_monitored(command.program, end, window, self.now);
         } else {
             group.everywhere.handle_changed(command, end, &mut self.out, self.now);
-            if self.reload.waits_for_consent && !group.everywhere.has(command.program) {
+            let has_stopped = !group.everywhere.has(command.program);
+            if self.reload.waits_for_consent && has_stopped {
                 self.out.push(Effect::TakeUp { is_new: false });
+            }
+            let stays = group.config.everywhere.iter().any(|new| new.program == command.program);
+            if has_stopped && !stays {
+                // Another service may mean the same program in other words, and have ended too.
+                self.groups.iter_mut().for_each(|group| group.everywhere.monitor_now(self.now));
             }
         }
     }

@@ -312,13 +312,13 @@ impl<E: Driven> Node<E> {
         if !role.is_up() {
             group.failures.end_pause(self.engine.config().timing.offer, self.now);
         }
+        let trusts_services = role.is_up() || starts_after_fence;
+        let is_ready = group.checks.is_ready()
+            || (trusts_services && group.checks.is_ready_but_for_services());
         let is_able = (group.is_equipped || group.fallback.does_without_carrier(role, self.now))
             && !lacks_watchdog
-            && (!group.config.requires_ready || group.checks.is_ready())
-            && group
-                .checks
-                .of_needed_services()
-                .all(|it| it.verdict.unwrap_or_else(|| role.is_up() || starts_after_fence))
+            && (!group.config.requires_ready || is_ready)
+            && group.checks.of_needed_services().all(|it| it.verdict.unwrap_or(trusts_services))
             && group.failures.penalised_until(self.now).is_none()
             && !group.failures.is_pausing()
             && is_promotable

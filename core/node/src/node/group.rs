@@ -174,8 +174,11 @@ impl Group {
     }
 
     /// Returns what the first monitor has said that has not succeeded since its service started.
+    /// A needed service of every node that still starts has said nothing.
     pub(super) fn unconfirmed(&self) -> Option<&str> {
-        self.services.iter().find_map(Service::unconfirmed)
+        let misses_service = self.lifecycle.progress() == Progress::Up
+            && self.checks.of_needed_services().any(|check| check.verdict.is_none());
+        self.services.iter().find_map(Service::unconfirmed).or(misses_service.then_some(""))
     }
 
     pub(super) fn is_stuck(&self) -> bool {

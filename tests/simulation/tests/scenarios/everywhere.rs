@@ -493,13 +493,15 @@ fn a_single_node_serves_again_as_soon_as_a_service_has_got_everywhere() {
 
 #[test]
 fn in_a_pair_it_starts_once_the_other_node_is_confirmed_to_be_off() {
-    let mut world = on_every_node(&fenced_pair());
-    [0, 1].into_iter().for_each(|node| world.crash(node));
-    edit(&mut world, 0, Edit::Everywhere, Delivery::Saved);
-    world.start(0);
-    world.run_for(20_000 * MS);
-    assert!(!world.runs_service(0, 0), "{}", world.told());
-    world.apply(&Fault::Order { host: 0, group: None, order: Order::Confirm });
-    world.run_for(5000 * MS);
-    assert!(world.runs_service(0, 0) && world.holder(0) == Some(0), "{}", world.told());
+    for requires_ready in [false, true] {
+        let mut world = on_every_node(&Setup { requires_ready, ..fenced_pair() });
+        [0, 1].into_iter().for_each(|node| world.crash(node));
+        edit(&mut world, 0, Edit::Everywhere, Delivery::Saved);
+        world.start(0);
+        world.run_for(20_000 * MS);
+        assert!(!world.runs_service(0, 0), "{}", world.told());
+        world.apply(&Fault::Order { host: 0, group: None, order: Order::Confirm });
+        world.run_for(5000 * MS);
+        assert!(world.runs_service(0, 0) && world.holder(0) == Some(0), "{}", world.told());
+    }
 }

@@ -57,6 +57,7 @@ fn what_is_this_servers_own_is_in_force_at_once() {
 #[test]
 fn a_removed_group_keeps_its_services_while_it_is_up() {
     let second = "[[group]]\nname = \"db\"\naddresses = [\"10.77.0.101/24\"]\n\
+        [[group.service]]\nname = 'proxy'\nagent = 'lsb:proxy'\neverywhere = true\n\
         [[group.service]]\nname = \"db\"\nstart = [\"/bin/up\"]\nstop = [\"/bin/down\"]\n";
     let (in_force, next) = (parse(&format!("{EXAMPLE}{second}")), parse(EXAMPLE));
     let groups = |up: GroupSet| {
@@ -65,7 +66,8 @@ fn a_removed_group_keeps_its_services_while_it_is_up() {
         Change::agreed(&in_force, &next, &here).settings.groups
     };
     assert_eq!(groups(GroupSet::first(1)), next.groups);
-    let kept = Group { addresses: Vec::new(), ..in_force.groups[1].clone() };
+    let (addresses, everywhere) = Default::default();
+    let kept = Group { addresses, everywhere, ..in_force.groups[1].clone() };
     assert_eq!(groups(GroupSet::first(2)), [next.groups[0].clone(), kept]);
 }
 
