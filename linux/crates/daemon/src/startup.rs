@@ -153,6 +153,7 @@ fn prepare(
     let (logger, manager) = (&executor.logger, notifier.as_mut());
     let tools = Tools { executor: &mut executor.daemon, logger, manager };
     let left = leftovers::stop(&record, (&settings, me), tools).map_err(refused)?;
+    outset.refusal.as_ref().map_or(Ok(()), |unfit| Err(refused(unfit)))?;
     let mut jobs = Jobs::new(executor.daemon, executor.process);
     let quorum_disk = QuorumDisk::start([&file, &outset.in_force.file])?;
     let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());

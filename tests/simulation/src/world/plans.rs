@@ -33,7 +33,7 @@ impl World {
         let (name, file) = (member_name(host.name), &reload.file.loaded);
         let parse = |source: &str| Ok::<_, Unfit>(self.text_with(source).loaded.clone());
         let outset = Outset::new(file, (process.me(), &name), files.memory.clone(), parse).ok()?;
-        outset.read.is_none().then(|| outset.running())
+        (outset.read.is_none() && outset.refusal.is_none()).then(|| outset.running())
     }
 }
 

@@ -110,7 +110,8 @@ impl World {
         let memory = self.hosts.get(number).and_then(|host| host.files.as_ref()).filter(|_| agrees);
         let outset = memory
             .map(|files| Outset::new(&file.loaded, (listed, &name), files.memory.clone(), parse));
-        let Ok(outset) = outset.transpose() else {
+        let may_start = |outset: &Option<Outset>| outset.iter().all(|own| own.refusal.is_none());
+        let Some(outset) = outset.transpose().ok().filter(may_start) else {
             return self.note(format!("{number} does not start with its file"));
         };
         if self.setup.has_quorum_disk && number < 2 && self.has_lost_meeting(number, listed) {

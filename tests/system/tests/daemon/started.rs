@@ -123,6 +123,22 @@ fn what_was_started_is_stopped_whatever_the_file_says_by_then() {
 }
 
 #[test]
+fn what_was_started_is_stopped_before_an_exchange_of_programs_is_refused() {
+    let setup = pair("stop", "").with_group("mail", &["alpha", "beta"]);
+    served(setup.with_table("www", "stop", &service("nfs")), |trial| {
+        trial.await_that("both run", |trial| {
+            exists(trial, "db.alpha") && exists(trial, "nfs.alpha")
+        });
+        trial.stop("beta");
+        trial.kill_all("alpha");
+        change(trial, &[["'db']", "'old']"], ["'nfs']", "'db']"], ["'old']", "'nfs']"]]);
+        trial.start("alpha");
+        trial.await_that("it refuses to start", |trial| !trial.cluster().is_running("alpha"));
+        assert!(!exists(trial, "db.alpha") && !exists(trial, "nfs.alpha"));
+    });
+}
+
+#[test]
 fn the_record_is_found_after_the_control_socket_has_moved() {
     served(pair("fence", ""), |trial| {
         change(trial, &[["', 'db']", "', 'successor']"]]);
@@ -639,6 +655,38 @@ fn a_service_of_every_node_that_has_left_the_file_is_stopped_by_the_next_daemon(
         trial.stop("beta");
         assert_eq!(fs::read_dir(path(trial, "beta.control.started")).unwrap().count(), 0);
         let _if_one_has_seen_the_other = fs::remove_file(path(trial, "twice"));
+    });
+}
+
+#[test]
+fn a_service_of_every_node_starts_again_if_the_stop_of_a_removed_one_has_ended_it() {
+    let keys = "everywhere = true\nmonitor_interval = '1h'\n";
+    // The script ignores a further word.
+    let twin = service("twin").replace("'twin']", "'db', 'twin']");
+    served(pair("address", &format!("{keys}{twin}{keys}")), |trial| {
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
+        change(trial, &[["'db', 'twin']", "'new']"]]);
+        trial.reload("beta");
+        trial.await_that("both run", |trial| exists(trial, "new.beta") && exists(trial, "db.beta"));
+        let _if_one_has_seen_the_other = fs::remove_file(path(trial, "twice"));
+    });
+}
+
+#[test]
+fn a_holder_is_not_good_while_a_new_service_of_every_node_starts() {
+    let on_every_node = |name| service(name) + "everywhere = true\n";
+    with(Setup::of(&["alpha"]).with_services(&on_every_node("db")), |trial| {
+        trial.start_all();
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
+        ["slow.alpha", "delegates.alpha"].into_iter().for_each(|file| trial.write(file, ""));
+        let file = fs::read_to_string(trial.settings()).unwrap();
+        let folder = trial.cluster().directory().to_str().unwrap();
+        trial.write("lifesign.toml", &(file + &on_every_node("new").replace("DIRECTORY", folder)));
+        trial.reload("alpha");
+        trial.await_that("it starts", |trial| exists(trial, "delegated"));
+        trial.expect_throughout(4000, "it is not good", |trial| !trial.is_good("alpha"));
+        remove(trial, "delegates.alpha");
+        trial.await_that("all is well again", |trial| trial.is_good("alpha"));
     });
 }
 

@@ -24,6 +24,8 @@ pub struct Outset {
     pub last_read: LastRead,
     /// The texts on the disk.
     pub texts: Vec<Text>,
+    /// Why the daemon must end, once it has stopped what an earlier one has left running.
+    pub refusal: Option<Unfit>,
     pub(super) consents: Vec<Consent>,
     record: Option<Record>,
     is_empty: bool,
@@ -49,7 +51,8 @@ impl Outset {
             let in_force = Known::first(file, (me, name)).map_err(Unstartable::File)?;
             let last_read = LastRead { digest: in_force.plain(), epoch: 0 };
             let (texts, consents) = (Vec::new(), Vec::new());
-            Ok(Self { me, in_force, read: None, last_read, texts, consents, record, is_empty })
+            let (read, refusal) = (None, None);
+            Ok(Self { me, in_force, read, last_read, texts, refusal, consents, record, is_empty })
         };
         let Agreed { record, read: last, texts } = match memory {
             Memory::Agreed(agreed) => *agreed,
@@ -75,11 +78,19 @@ impl Outset {
                 Known::new(&active, text.numbers.clone(), me)
             }
         };
-        let own = match in_force.followed_by(file, me) {
-            // It would run its remembered programs, and the others may run those of the file.
-            Err(swapped @ Unfit::Swapped { .. }) => return Err(Unstartable::File(swapped)),
-            own => own.ok(),
+        let own = in_force.followed_by(file, me);
+        // It would run its remembered programs, and the others may run those of the file. That
+        // cannot be if the cluster has left the file behind.
+        let is_outdated = |own: Known| {
+            own.plain() == last.digest
+                && last.epoch < record.version.epoch
+                && own.digest() != in_force.digest()
         };
+        let refusal = own.as_ref().err().cloned().filter(|unfit| {
+            matches!(unfit, Unfit::Swapped { .. })
+                && !in_force.number(file, me).is_ok_and(is_outdated)
+        });
+        let own = own.ok();
         let digest = own.as_ref().map_or(last.digest, Known::plain);
         let epoch =
             if is_earlier || digest == last.digest { last.epoch } else { record.version.epoch };
@@ -94,7 +105,8 @@ impl Outset {
         former_everywhere::honour(&mut in_force.numbered.settings, &consents);
         take_start_keys(&mut in_force.numbered.settings, file.settings.clone(), me);
         let (me, last_read, record) = (me.0, LastRead { digest, epoch }, Some(record));
-        Ok(Self { me, in_force, read, last_read, texts, consents, record, is_empty: false })
+        let is_empty = false;
+        Ok(Self { me, in_force, read, last_read, texts, refusal, consents, record, is_empty })
     }
 
     /// Returns the settings that the parts of the daemon begin with.
