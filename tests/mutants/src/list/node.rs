@@ -26,7 +26,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "With `require_ready`, a server that is not ready claims nothing.",
         &[Change {
             file: "core/node/src/node/fitness.rs",
-            find: "(!group.config.requires_ready || group.checks.is_ready())",
+            find: "(!group.config.requires_ready || is_ready)",
             replace: "true",
         }],
     ),

@@ -188,8 +188,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A stop passes the health checks and monitors that the executor has not begun.",
         &[Change {
             file: "linux/crates/host/src/process/executor/attempt.rs",
-            find: "_ if self.is_cancelled || urgency",
-            replace: "_ if true || self.is_cancelled || urgency",
+            find: "(is_question && ",
+            replace: "(is_question && false && ",
         }],
     ),
     caught(
@@ -359,8 +359,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A node does not run the programs that its file has exchanged.",
         &[Change {
             file: "linux/crates/host/src/agreement/startup_config.rs",
-            find: "Unfit::Swapped { .. }) =>",
-            replace: "Unfit::Swapped { .. }) if false =>",
+            find: ".is_ok_and(is_outdated)",
+            replace: ".is_ok_and(is_outdated) && false",
         }],
     ),
     caught(
@@ -391,12 +391,85 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "removed-group-keeps-its-instances",
+        "A removed group that still stops gives up its services of every node at once.",
+        &[Change {
+            file: "linux/crates/host/src/config/change/active.rs",
+            find: "Group { addresses, routes, everywhere, ..own.clone() }",
+            replace: "{ let _: Vec<()> = everywhere; Group { addresses, routes, ..own.clone() } }",
+        }],
+    ),
+    caught(
+        "paused-instance-does-not-wait",
+        "After a pause too, a moved service of every node waits for its old stop.",
+        &[Change {
+            file: "core/node/src/everywhere.rs",
+            find: ".filter(|_| self.changing.is_none())",
+            replace: ".filter(|_| self.changing.is_none() && self.next_start.is_none())",
+        }],
+    ),
+    caught(
+        "checks-starve-monitors",
+        "Health checks and monitors take turns at the places.",
+        &[Change {
+            file: "linux/crates/host/src/process/executor/backlog.rs",
+            find: "= taken.urgency == Urgency::Check;",
+            replace: "= false;",
+        }],
+    ),
+    caught(
+        "outdated-file-is-refused",
+        "A node starts again with a file that the cluster has left behind.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/startup_config.rs",
+            find: "&& last.epoch < record.version.epoch",
+            replace: "&& false",
+        }],
+    ),
+    caught(
+        "refusal-before-the-stops",
+        "A node that refuses an exchange of programs first stops what it has left running.",
+        &[Change {
+            file: "linux/crates/daemon/src/startup.rs",
+            find: "let running = outset.running();",
+            replace: "outset.refusal.iter().try_for_each(|unfit| Err(refused(unfit)))?; \
+                      let running = outset.running();",
+        }],
+    ),
+    caught(
+        "removed-stop-ends-another-unseen",
+        "After a removed service of every node has stopped, the others are asked.",
+        &[Change {
+            file: "core/node/src/node/everywhere.rs",
+            find: "if has_stopped && !stays {",
+            replace: "if has_stopped && !stays && false {",
+        }],
+    ),
+    caught(
+        "good-without-a-needed-service",
+        "A holder is not good while a service that its group needs still starts.",
+        &[Change {
+            file: "core/node/src/node/group.rs",
+            find: "misses_service.then_some",
+            replace: "(misses_service && false).then_some",
+        }],
+    ),
+    caught(
+        "readiness-withholds-the-claim",
+        "With `require_ready` too, a node of a pair lets a person confirm its fence.",
+        &[Change {
+            file: "core/node/src/node/fitness.rs",
+            find: "(trusts_services && group",
+            replace: "(false && trusts_services && group",
+        }],
+    ),
+    caught(
         "doubt-withholds-the-claim",
         "A node of a pair that waits for a fence lets a person confirm it.",
         &[Change {
             file: "core/node/src/node/fitness.rs",
-            find: "role.is_up() || starts_after_fence)",
-            replace: "role.is_up() || starts_after_fence && false)",
+            find: "role.is_up() || starts_after_fence;",
+            replace: "role.is_up() || starts_after_fence && false;",
         }],
     ),
     caught(
