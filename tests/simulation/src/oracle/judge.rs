@@ -125,6 +125,11 @@ impl Oracle {
             let what = format!("{host} has groups {group} and {other} up, which are kept apart");
             self.blame(Rule::Apart, at, (Some(host), Some(group)), what);
         }
+        // A start that was cancelled has begun beside its leader. After a forced stop, that does
+        // not wait for it to take effect.
+        if self.terms.delegates_starts && !self.places.is_wanted(host, group) {
+            return;
+        }
         let mut leaders = self.terms.with.iter().filter(|(follower, _)| *follower == group);
         if let Some((_, leader)) = leaders.find(|(_, leader)| self.book.until(*leader, place) <= at)
         {

@@ -109,6 +109,13 @@ impl Places {
         role.is_some_and(|role| matches!(role, Role::Stuck(_)))
     }
 
+    /// Returns whether a server starts or holds a group.
+    pub(super) fn is_wanted(&self, host: u8, group: u8) -> bool {
+        let roles = self.roles.get(usize::from(host));
+        let role = roles.and_then(|roles| roles.get(usize::from(group)));
+        role.is_some_and(|role| role.needs_authority())
+    }
+
     /// Returns how often `group` was started since everything was repaired.
     pub(super) fn starts(&self, group: u8) -> u32 {
         self.starts.get(usize::from(group)).copied().unwrap_or_default()

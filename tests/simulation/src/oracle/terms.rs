@@ -66,6 +66,8 @@ pub(super) struct Terms {
     pub(super) guard: Guard,
     /// Whether that is `stop`, and the servers have no watchdog.
     pub(super) is_unwatched: bool,
+    /// Whether a start can take effect after it was cancelled.
+    pub(super) delegates_starts: bool,
     /// Whether a file has other groups, guards or services, so that virtual IPs and services are
     /// judged apart.
     pub(super) has_other_groups: bool,
@@ -153,6 +155,7 @@ impl Terms {
             of_groups: vec![group; setup.groups.into()],
             guard: setup.guard,
             is_unwatched: has_to_stop && !setup.has_watchdog(),
+            delegates_starts: setup.delegates_starts,
             has_other_groups: false,
             has_mixed_names: false,
             has_storage_fences: setup.storage_fence.is_some(),
