@@ -114,19 +114,15 @@ impl Known {
 
     /// Returns a file that follows these settings, which are in force.
     pub fn followed_by(&self, file: &Loaded, me: (NodeId, &str)) -> Result<Self, Unfit> {
-        match moves::swapped_service(&self.agreed, &file.settings) {
-            Some((group, service)) => {
-                Err(Unfit::Swapped { group: group.name.clone(), service: service.name.clone() })
-            }
-            None => self.number(file, me),
-        }
-    }
-
-    /// Returns the same, whatever programs the services of the file have.
-    pub(super) fn number(&self, file: &Loaded, me: (NodeId, &str)) -> Result<Self, Unfit> {
         let (own, mark) = (&self.numbered.numbers, mark_of(file, Some(self))?);
         let numbers = own.clone().with_node(me).after(&Numbers::of(&file.settings));
         let numbers = numbers.map_err(Unfit::NoRoom)?;
+        if let Some((group, service)) = moves::swapped_service(&self.agreed, &file.settings) {
+            return Err(Unfit::Swapped {
+                group: group.name.clone(),
+                service: service.name.clone(),
+            });
+        }
         let has_keys = self.has_keys() || moves::has_other_keys(&self.agreed, &file.settings);
         let mark = mark.with_keys(has_keys, &file.settings);
         let is_marked =

@@ -79,17 +79,10 @@ impl Outset {
             }
         };
         let own = in_force.followed_by(file, me);
-        // It would run its remembered programs, and the others may run those of the file. That
-        // cannot be if the cluster has left the file behind.
-        let is_outdated = |own: Known| {
-            own.plain() == last.digest
-                && last.epoch < record.version.epoch
-                && own.digest() != in_force.digest()
-        };
-        let refusal = own.as_ref().err().cloned().filter(|unfit| {
-            matches!(unfit, Unfit::Swapped { .. })
-                && !in_force.number(file, me).is_ok_and(is_outdated)
-        });
+        // It would run its remembered programs, and the others may run those of the file. So they
+        // may if the file was outdated at the last start: they can have gone back to it since.
+        let refusal = own.as_ref().err().filter(|unfit| matches!(unfit, Unfit::Swapped { .. }));
+        let refusal = refusal.cloned();
         let own = own.ok();
         let digest = own.as_ref().map_or(last.digest, Known::plain);
         let epoch =

@@ -206,19 +206,10 @@ fn a_node_does_not_start_with_its_old_programs_if_its_file_has_exchanged_them() 
         (1..).zip(programs).map(group).fold(EXAMPLE.to_owned(), |text, group| text + &group)
     };
     let (active, exchanged) = (with(["pg", "nfs"]), with(["nfs", "pg"]));
-    let other = exchanged.replace("10.9.0.1", "10.9.0.3");
-    // The file; the one that was read last, and when; whether the node starts.
-    for (file, last, epoch, starts) in [
-        (&exchanged, &active, READ, false),
-        (&other, &active, READ, false),
-        (&other, &other, EPOCH, false),
-        (&other, &other, READ, true),
-        (&with(["new", "nfs"]), &active, READ, true),
-    ] {
-        let Memory::Agreed(mut agreed) = memory(&active, &[&active]) else { unreachable!() };
-        agreed.read = LastRead { digest: known(last).plain(), epoch };
-        assert_eq!(start(file, Memory::Agreed(agreed)).refusal.is_none(), starts, "{epoch} {file}");
-    }
+    let starts = |file: &str| start(file, memory(&active, &[&active])).refusal.is_none();
+    assert!(!starts(&exchanged));
+    assert!(!starts(&exchanged.replace("10.9.0.1", "10.9.0.3")));
+    assert!(starts(&with(["new", "nfs"])));
 }
 
 #[test]
