@@ -359,8 +359,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A node does not run the programs that its file has exchanged.",
         &[Change {
             file: "linux/crates/host/src/agreement/startup_config.rs",
-            find: ".is_ok_and(is_outdated)",
-            replace: ".is_ok_and(is_outdated) && false",
+            find: "Unfit::Swapped { .. }))",
+            replace: "Unfit::Swapped { .. }) && false)",
         }],
     ),
     caught(
@@ -410,20 +410,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     caught(
         "checks-starve-monitors",
-        "Health checks and monitors take turns at the places.",
+        "Health checks and monitors share the places.",
         &[Change {
             file: "linux/crates/host/src/process/executor/backlog.rs",
-            find: "= taken.urgency == Urgency::Check;",
-            replace: "= false;",
-        }],
-    ),
-    caught(
-        "outdated-file-is-refused",
-        "A node starts again with a file that the cluster has left behind.",
-        &[Change {
-            file: "linux/crates/host/src/agreement/startup_config.rs",
-            find: "&& last.epoch < record.version.epoch",
-            replace: "&& false",
+            find: "== queue[0].urgency)",
+            replace: "== queue[0].urgency && false)",
         }],
     ),
     caught(

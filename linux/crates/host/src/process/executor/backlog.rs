@@ -14,7 +14,7 @@ const MOST_YOUNG: usize = 32;
 /// After so long a question is taken to wait for something, and to need no processor.
 const YOUTH: Duration = Duration::from_millis(50);
 
-/// Which requests go first. Health checks and monitors take turns, so that neither starve.
+/// Which requests go first. Health checks and monitors share the places, so that neither starve.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Urgency {
     /// It waits for no place.
@@ -45,20 +45,19 @@ pub struct Backlog {
     /// The earliest first.
     placed: Vec<Placed>,
     places: usize,
-    /// Whether the last place has gone to a health check.
-    is_monitor_next: bool,
 }
 
 #[derive(Debug)]
 struct Placed {
     id: u32,
+    urgency: Urgency,
     since: Instant,
 }
 
 impl Backlog {
     /// Begins with so many `places` for questions.
     pub fn new(places: usize) -> Self {
-        Self { queues: Default::default(), placed: Vec::new(), places, is_monitor_next: false }
+        Self { queues: Default::default(), placed: Vec::new(), places }
     }
 
     pub fn push(&mut self, request: Waiting) {
@@ -68,16 +67,15 @@ impl Backlog {
     /// Offers each request whose turn it is to `hand_over`, until that does not take one.
     pub fn flush(&mut self, now: Instant, mut hand_over: impl FnMut(&Waiting) -> bool) {
         while self.next_turn().is_some_and(|turn| now.has_reached(turn)) {
-            let [changes, checks, monitors] = &mut self.queues;
-            let questions =
-                if self.is_monitor_next { [monitors, checks] } else { [checks, monitors] };
-            let queue = [changes].into_iter().chain(questions).find(|queue| !queue.is_empty());
+            let waiting = self.queues.iter_mut().filter(|queue| !queue.is_empty());
+            // A change has no place, so it comes first.
+            let queue = waiting.min_by_key(|queue| {
+                self.placed.iter().filter(|placed| placed.urgency == queue[0].urgency).count()
+            });
             let Some(queue) = queue.filter(|queue| hand_over(&queue[0])) else { return };
-            if let Some(taken) = queue.pop_front().filter(|taken| taken.urgency != Urgency::Change)
-            {
-                self.is_monitor_next = taken.urgency == Urgency::Check;
-                self.placed.push(Placed { id: taken.id, since: now });
-            }
+            let question = queue.pop_front().filter(|taken| taken.urgency != Urgency::Change);
+            let place = |Waiting { id, urgency, .. }| Placed { id, urgency, since: now };
+            self.placed.extend(question.map(place));
         }
     }
 
@@ -129,11 +127,15 @@ mod tests {
     }
 
     #[test]
-    fn health_checks_and_monitors_take_turns() {
+    fn a_place_goes_to_the_kind_of_question_that_has_fewer() {
         let mut backlog = Backlog::new(5);
         push(&mut backlog, 0..10, Urgency::Check);
         push(&mut backlog, 10..20, Urgency::Monitor);
         assert_eq!(flush(&mut backlog, Instant::ZERO), [0, 10, 1, 11, 2]);
+        for (answered, next) in [(0, 3), (1, 4), (10, 12)] {
+            backlog.handle_answered(answered);
+            assert_eq!(flush(&mut backlog, Instant::ZERO), [next]);
+        }
     }
 
     #[test]
