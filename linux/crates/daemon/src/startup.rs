@@ -35,7 +35,7 @@ use super::files::{Given, Reload};
 use super::groups::Groups;
 use super::jobs::Jobs;
 use super::journal::Journal;
-use super::leftovers::Tools;
+use super::leftovers::{Left, Tools};
 use super::node::Node;
 use super::operators::Operators;
 use super::options::{Options, StartError, choose_node, failed, failed_call, load, refused, wrong};
@@ -152,8 +152,7 @@ fn prepare(
     clean_up(&mut addresses, &mut gateway, &executor.logger)?;
     let (logger, manager) = (&executor.logger, notifier.as_mut());
     let tools = Tools { executor: &mut executor.daemon, logger, manager };
-    let left = leftovers::stop(&record, (&settings, me), tools).map_err(refused)?;
-    outset.refusal.as_ref().map_or(Ok(()), |unfit| Err(refused(unfit)))?;
+    let left = stop_leftovers(&outset, &settings, &record, tools)?;
     let mut jobs = Jobs::new(executor.daemon, executor.process);
     let quorum_disk = QuorumDisk::start([&file, &outset.in_force.file])?;
     let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());
@@ -193,6 +192,17 @@ fn prepare(
         ready: Ready::NOTHING,
     };
     daemon.begin().map(|()| daemon).map_err(failed_call("wait for events"))
+}
+
+/// Stops what an earlier daemon has left running, and only then refuses a file that is unfit.
+fn stop_leftovers(
+    outset: &Outset,
+    settings: &Config,
+    record: &Record,
+    tools: Tools<'_>,
+) -> Result<Left, StartError> {
+    let left = leftovers::stop(record, (settings, outset.me), tools).map_err(refused)?;
+    outset.refusal.as_ref().map_or(Ok(left), |unfit| Err(refused(unfit)))
 }
 
 /// Adds what earlier runs have saved.
