@@ -178,7 +178,8 @@ impl Group {
     pub(super) fn unconfirmed(&self) -> Option<&str> {
         let misses_service = self.lifecycle.progress() == Progress::Up
             && self.checks.of_needed_services().any(|check| check.verdict.is_none());
-        self.services.iter().find_map(Service::unconfirmed).or(misses_service.then_some(""))
+        let said = self.services.iter().find_map(Service::unconfirmed);
+        said.or_else(|| misses_service.then_some(""))
     }
 
     pub(super) fn is_stuck(&self) -> bool {
