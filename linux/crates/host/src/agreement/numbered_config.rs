@@ -50,7 +50,9 @@ impl fmt::Display for Unfit {
                 formatter,
                 "service {service} of group {group} uses the program of another service, \
                  so that program could run twice: give both services new names, or go back to the \
-                 previous file and take the program from the other service first"
+                 previous file and take the program from the other service first; but if the other \
+                 nodes already run with this file, keep it, delete this node's .settings file in \
+                 state_dir, and start lifesign again"
             ),
         }
     }
@@ -114,15 +116,16 @@ impl Known {
 
     /// Returns a file that follows these settings, which are in force.
     pub fn followed_by(&self, file: &Loaded, me: (NodeId, &str)) -> Result<Self, Unfit> {
-        let (own, mark) = (&self.numbered.numbers, mark_of(file, Some(self))?);
-        let numbers = own.clone().with_node(me).after(&Numbers::of(&file.settings));
-        let numbers = numbers.map_err(Unfit::NoRoom)?;
+        // First, since a daemon starts with what it remembers in spite of any other reason.
         if let Some((group, service)) = moves::swapped_service(&self.agreed, &file.settings) {
             return Err(Unfit::Swapped {
                 group: group.name.clone(),
                 service: service.name.clone(),
             });
         }
+        let (own, mark) = (&self.numbered.numbers, mark_of(file, Some(self))?);
+        let numbers = own.clone().with_node(me).after(&Numbers::of(&file.settings));
+        let numbers = numbers.map_err(Unfit::NoRoom)?;
         let has_keys = self.has_keys() || moves::has_other_keys(&self.agreed, &file.settings);
         let mark = mark.with_keys(has_keys, &file.settings);
         let is_marked =

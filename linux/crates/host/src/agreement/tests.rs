@@ -210,6 +210,8 @@ fn a_node_does_not_start_with_its_old_programs_if_its_file_has_exchanged_them() 
     assert!(!starts(&exchanged));
     assert!(!starts(&exchanged.replace("10.9.0.1", "10.9.0.3")));
     assert!(starts(&with(["new", "nfs"])));
+    let unresolved = |file: &str| file.replace("10.77.0.9", "witness.invalid");
+    assert!(starts(&unresolved(&active)) && !starts(&unresolved(&exchanged)));
 }
 
 #[test]
