@@ -309,6 +309,13 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.admin.forget(gone.union(absent).union(self.settings.absent));
         self.settings.absent = absent;
         self.config = config;
+        // Nothing decides on a group beyond the last one, so its claim would stay for ever.
+        for group in GroupId::all().take(old).skip(new) {
+            let role = self.group(group).map(Group::role);
+            if matches!(role, Some(Role::Claiming(_))) && !self.has_rules_of_0_3 {
+                self.withdraw(group, Reason::Settings);
+            }
+        }
         self.find_place();
         self.order = self.config.decision_order();
         let members = self.config.quorum.members();

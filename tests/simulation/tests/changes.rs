@@ -268,6 +268,22 @@ fn a_holder_that_sleeps_through_the_removal_of_its_group_stops_it_and_forgets_it
     }
 }
 
+#[test]
+fn a_node_that_has_claimed_a_group_during_its_removal_can_leave() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Address);
+    world.leave_until(1, world.now + 300);
+    live(&mut world, 50, "it is away");
+    world.part(0b10);
+    reload_all(&mut world, GROUP_LEFT);
+    live(&mut world, 500, "it returns, and hears nobody");
+    assert_eq!(world.latest.epoch, 1, "{}", world.told());
+    world.part(0);
+    serves(&mut world, 200, 1);
+    world.leave_until(1, FOR_EVER);
+    live(&mut world, 100, "it leaves");
+    assert!(world.node(1).is_none(), "{}", world.told());
+}
+
 /// New servers that have heard the cluster take no part by themselves, however many they are.
 #[test]
 fn new_servers_do_not_outvote_a_running_one() {
