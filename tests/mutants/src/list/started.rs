@@ -170,8 +170,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A stop passes all health checks and monitors.",
         &[Change {
             file: "linux/crates/host/src/process/executor/backlog.rs",
-            find: "_ if next.urgency == Urgency::Change =>",
-            replace: "_ if next.urgency == Urgency::Change && false =>",
+            find: "change.or_else(",
+            replace: "change.filter(|_| self.has_place(Urgency::Monitor)).or_else(",
         }],
     ),
     caught(
@@ -410,11 +410,38 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     caught(
         "checks-starve-monitors",
-        "Health checks and monitors share the places.",
+        "Health checks and monitors take turns at the places.",
         &[Change {
             file: "linux/crates/host/src/process/executor/backlog.rs",
-            find: "== queue[0].urgency)",
-            replace: "== queue[0].urgency && false)",
+            find: "= urgency == Urgency::Check;",
+            replace: "= false;",
+        }],
+    ),
+    caught(
+        "slow-questions-take-all-places",
+        "Health checks and monitors leave some places to each other.",
+        &[Change {
+            file: "linux/crates/host/src/process/executor/backlog.rs",
+            find: "self.places - self.places / 4;",
+            replace: "self.places;",
+        }],
+    ),
+    caught(
+        "another-mistake-hides-an-exchange",
+        "An exchange of programs is refused whatever else is wrong with the file.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/numbered_config.rs",
+            find: "        // First, since a daemon starts",
+            replace: "        mark_of(file, Some(self))?; // First, since a daemon starts",
+        }],
+    ),
+    caught(
+        "claim-outlasts-its-group",
+        "A node withdraws its claim of a group that was removed.",
+        &[Change {
+            file: "core/src/engine/settings.rs",
+            find: "Some(Role::Claiming(_))) && !self.has_rules_of_0_3",
+            replace: "Some(Role::Claiming(_))) && false",
         }],
     ),
     caught(
