@@ -16,8 +16,10 @@
 //! | frames on their way | `queue`, `network`, `serial`, `line` |
 //! | faults, an operator, and somebody who means ill | `apply`, `hands`, `attack` |
 //! | what is seen of it all | `observe`, `resets`, `status`, `liveness`, `plans`, `epochs` |
+//! | what is told of a broken promise | `account` |
 //! | stories about members and data, and operators who play them | `cluster` |
 
+mod account;
 mod apply;
 mod attack;
 mod cable;

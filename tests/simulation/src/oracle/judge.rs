@@ -324,7 +324,8 @@ impl Oracle {
         }
         let has = |host: &u8| self.book.until(group, terms.place(*host)) > due;
         let wrong = (0..terms.nodes).find(|it| has(it) && !self.readiness.is_ready(*it, group));
-        if let Some(host) = wrong {
+        // Only the operator moves a database from one site to the other.
+        if let Some(host) = wrong.filter(|host| group != 0 || !terms.remote.contains(host)) {
             let what = format!("{host} has group {group} up and is not ready, and another is");
             self.blame(Rule::Ready, due, (Some(host), Some(group)), what);
         }

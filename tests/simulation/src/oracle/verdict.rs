@@ -70,6 +70,8 @@ pub enum Rule {
     Recovers,
     /// A group is served in time if a node with a quorum could safely serve it.
     ServedIfSafe,
+    /// In a cluster that has recovered, each daemon ends in time when it is told to leave.
+    Leaves,
     /// After a change each process has the plan of a fresh start, or the status says that it waits.
     FreshPlan,
     /// Whoever takes writes has every acknowledged one, or with asynchronous replicas all but those

@@ -130,7 +130,7 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
             convergence: self.convergence,
             coverage: self.coverage,
             edits: self.edits,
-            told: if is_broken { self.world.told() } else { String::new() },
+            told: if is_broken { self.world.account() } else { String::new() },
         };
         (self.plan, report)
     }

@@ -1,6 +1,6 @@
 //! Whether every group is served that some node could safely serve.
 
-use lifesign_core::engine::Obstacle;
+use lifesign_core::engine::{ChangeObstacle, Obstacle};
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::node::NodeId;
 use lifesign_core::reset::{Outcome, Refusal};
@@ -36,11 +36,7 @@ impl World {
         world.run_until(world.lasting_pause(), |it| groups().all(|group| it.is_served(group)));
         world.run_until(self.convergence() + DAMPING + BACK_OFF, |it| unserved(it).is_none());
         if let Some(group) = unserved(&world) {
-            let obstacle_on = |host: &Host| {
-                world.daemon(host.number)?.engine().obstacle(host.ids[usize::from(group)]?)
-            };
-            let obstacles: Vec<_> = world.servers().map(obstacle_on).collect();
-            let what = format!("{group} could be served, with {obstacles:?}:{}", world.told());
+            let what = format!("group {group} could be served:{}", world.account());
             self.blame(Rule::ServedIfSafe, what);
         }
     }
@@ -87,13 +83,20 @@ impl World {
                 .daemons()
                 .map(Daemon::engine)
                 .all(|other| other.is_leaving() || other.obstacle(id) == Some(Obstacle::Outdated));
+        let rows = self.hosts.get(number).map_or(0, |host| host.database.rows());
         let is_outranked = written.services.iter().any(|service| service.replication.is_some())
-            && self.has_doubted_replica();
+            && (self.has_doubted_replica()
+                || self.replicas_kept_apart().any(|host| host.database.rows() > rows));
+        // The change may have ended among those whom it does not hear.
+        let is_given_up = engine.obstacle(id) == Some(Obstacle::NotInOrder)
+            && engine.next_settings().is_some()
+            && matches!(engine.change_obstacle(), Some(ChangeObstacle::NoQuorum(_)));
         // No replica keeps up with a primary that there is not.
         let lacks_primary = written.check == Some(Check::Replica)
             && engine.obstacle(id) == Some(Obstacle::Unable)
             && !self.servers().any(Host::is_primary);
         is_outranked
+            || is_given_up
             || lacks_primary
             || is_untaught
             || self.cannot_fence(number, node, id)

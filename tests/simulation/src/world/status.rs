@@ -66,25 +66,23 @@ impl World {
             settled.run_for(reboot);
         }
         if let Some(what) = settled.stale_plan() {
-            return self.blame(Rule::FreshPlan, format!("{what}:{}", settled.told()));
+            return self.blame(Rule::FreshPlan, format!("{what}:{}", settled.account()));
         }
         if let Some(what) = settled.unshown_instance() {
-            return self.blame(Rule::RunsOnce, format!("{what}:{}", settled.told()));
+            return self.blame(Rule::RunsOnce, format!("{what}:{}", settled.account()));
         }
         let good: Vec<&Daemon> =
             settled.daemons().filter(|it| it.verdict() == Verdict::Good).collect();
         let groups = || 0..self.setup.groups;
         let unserved = groups().find(|group| !good.is_empty() && !settled.is_served(*group));
         let mut wrong = unserved
-            .map(|group| format!("group {group} is not served under GOOD:{}", settled.told()));
+            .map(|group| format!("group {group} is not served under GOOD:{}", settled.account()));
         // Frames of version 1 have no room for evidence.
         let has_way = self.setup.links > 0 || self.setup.has_names || self.setup.has_agreement;
         let is_proved = !good.is_empty() && self.setup.without_rehearsal.is_empty() && has_way;
         if is_proved && good.len() < settled.daemons().count() {
-            let said: Vec<_> =
-                settled.daemons().map(|it| (it.verdict(), it.conditions())).collect();
-            return self
-                .blame(Rule::GoodIsServed, format!("servers say {said:?}:{}", settled.told()));
+            let what = format!("only some servers say GOOD:{}", settled.account());
+            return self.blame(Rule::GoodIsServed, what);
         }
         let is_promised = is_proved && settled.has_failover();
         for holder in 0..self.setup.servers() {
@@ -142,35 +140,25 @@ impl World {
             };
             world.daemons().all(is_content)
                 || world.daemons().any(asks_operator)
-                || world.is_current_replica_kept_apart()
+                || world.replicas_kept_apart().next().is_some()
         };
         if !world.run_until(self.convergence() + NEWS, is_good) {
-            let said: Vec<_> = world
-                .daemons()
-                .map(|node| {
-                    (
-                        node.verdict(),
-                        node.alerts(),
-                        Vec::from_iter(
-                            node.groups().map(|(id, _)| (node.engine().obstacle(id), node.bar(id))),
-                        ),
-                        node.engine().change_obstacle(),
-                        node.conditions(),
-                    )
-                })
-                .collect();
-            let saved: Vec<_> =
-                world.servers().map(|host| (&host.disk.stamps, &host.disk.floors)).collect();
-            self.blame(
-                Rule::Recovers,
-                format!("after all faults, servers say {said:?} with {saved:?}:{}", world.told()),
-            );
+            self.blame(Rule::Recovers, format!("not GOOD after all faults:{}", world.account()));
+        } else if !world.ends_if_all_leave() {
+            self.blame(Rule::Leaves, format!("a daemon does not end:{}", world.account()));
         }
     }
 
-    /// Returns whether the database is down because the node that could promote it holds a group
-    /// from which it is kept apart. That is an exception of `safety.md`.
-    fn is_current_replica_kept_apart(&self) -> bool {
+    fn ends_if_all_leave(&mut self) -> bool {
+        for host in 0..self.setup.servers() {
+            self.apply(&Fault::Order { host, group: None, order: Order::Leave });
+        }
+        self.run_until(self.convergence(), |world| !world.servers().any(Host::has_daemon))
+    }
+
+    /// Returns the nodes that could promote a database that is down, and hold a group from which
+    /// it is kept apart. That is an exception of `safety.md`.
+    pub(super) fn replicas_kept_apart(&self) -> impl Iterator<Item = &Host> {
         let is_kept_apart = |host: &Host| {
             let Some(process) = host.process().filter(|_| host.has_replica()) else { return false };
             let mut groups = process.settings.groups();
@@ -180,9 +168,8 @@ impl World {
                     && matches!(process.node.engine().obstacle(id), Some(Obstacle::Apart(_)))
             })
         };
-        self.setup.data.is_some()
-            && !self.servers().any(Host::is_primary)
-            && self.servers().any(is_kept_apart)
+        let is_down = self.setup.data.is_some() && !self.servers().any(Host::is_primary);
+        self.servers().filter(move |host| is_down && is_kept_apart(host))
     }
 
     /// Returns whether the configuration lets every group survive the crash of any server.
@@ -206,11 +193,7 @@ impl World {
         let lost = |world: &Self| groups.iter().copied().find(|it| !world.is_served(*it));
         world.run_until(self.convergence() + NEWS, |world| lost(world).is_none());
         let group = lost(&world)?;
-        let alerts: Vec<_> = world.daemons().map(Daemon::alerts).collect();
-        Some(format!(
-            "group {group} is lost with {host}, against the status, with {alerts:?}:{}",
-            world.told()
-        ))
+        Some(format!("group {group} is lost with {host}, against the status:{}", world.account()))
     }
 
     /// Runs until something is so, for `bound` at most, and returns whether it is.
