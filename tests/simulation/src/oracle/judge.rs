@@ -369,7 +369,9 @@ impl Oracle {
     /// start that runs, and the target is not alive for those who count.
     fn judge_pulse(&mut self, target: u8, felt: bool, at: Micros) {
         let about = (Some(target), None);
-        let (request, ended) = self.resets.begins(target, felt, at);
+        let (place, dongle) = (self.terms.place(target), self.terms.place(16));
+        let heard = self.hearing.last(dongle, place);
+        let (request, ended) = self.resets.begins(target, heard.map(|(boot, _)| boot), felt, at);
         if let Some(ended) = ended
             && self.terms.most_shown(16, at - ended) + ROUNDING < self.terms.pulses.0
         {
@@ -380,10 +382,9 @@ impl Oracle {
             let what = format!("{target} is reset and nobody has asked for it");
             return self.blame(Rule::ResetAsked, at, about, what);
         };
-        let (place, dongle) = (self.terms.place(target), self.terms.place(16));
         let dead = self.terms.longest_dead;
         // On a line that cannot carry what is said, what comes in last may be of an earlier start.
-        if let Some((boot, last)) = self.hearing.last(dongle, place)
+        if let Some((boot, last)) = heard
             && self.terms.has_room
             && last < at
             && request.boot.is_some_and(|named| named != boot)

@@ -72,15 +72,19 @@ impl Resets {
     }
 
     /// A pulse begins. Returns the request behind it, which is used up by that, and when the last
-    /// one ended.
+    /// one ended. A request that the dongle has refused stays open, so one for the `start` that the
+    /// dongle has heard last goes first.
     pub(super) fn begins(
         &mut self,
         target: u8,
+        start: Option<u64>,
         felt: bool,
         at: Micros,
     ) -> (Option<Request>, Option<Micros>) {
         self.active = Some((target, at, felt));
-        let behind = self.open.iter().position(|request| request.target == target);
+        let asked = (0..self.open.len()).filter(|place| self.open[*place].target == target);
+        let behind = asked
+            .max_by_key(|place| self.open[*place].boot.is_none_or(|named| Some(named) == start));
         (behind.map(|behind| self.open.remove(behind)), self.ended)
     }
 

@@ -87,6 +87,13 @@ fn resets_are_apart_and_hit_the_start_that_is_meant() {
     story.see(Seen::Arrived { from: 0, to: 16, boot: boot(0), sequence: 201 });
     story.at += 10 * MS;
     pulse(&mut story, false).end(&[Rule::RightStart]);
+    // A request for an earlier start has come to nothing, and the right one follows.
+    let mut story = asked(7, &[1, 16]);
+    let (asker, target, named) = (1, 0, Some(boot(0)));
+    story.see(Seen::ResetAsked { asker, request: 2, group: 0, token: 2, target, boot: named });
+    story.see(Seen::Arrived { from: 0, to: 16, boot: boot(0), sequence: 201 });
+    story.at += 10 * MS;
+    pulse(&mut story, false).end(&[]);
 }
 
 #[test]
