@@ -1,5 +1,6 @@
 //! Whether each process has, after a change, the plan that it would have after a fresh start.
 
+use lifesign_core::group::GroupId;
 use lifesign_host::agreement::{Outset, Unfit};
 use lifesign_host::config::Config;
 use lifesign_host::process::watchdog::feeder::decisions;
@@ -51,6 +52,9 @@ fn keeps_passed_text(host: &Host, process: &Process) -> bool {
 fn stale_process(host: &Host, process: &Process, fresh: &Config) -> Option<&'static str> {
     let me = process.me();
     let is_up = |group: &&Started| group.token.is_some() && !group.services.is_empty();
+    // What an earlier daemon could not stop stays in the record, which errs on the safe side.
+    let is_own = |(id, _): &(GroupId, &Started)| process.started.supervision(*id).token.is_some();
+    let recorded = GroupId::all().zip(&host.record).filter(is_own).map(|(_, group)| group);
     let told = host.supervisor.as_ref().map(|supervisor| supervisor.groups.iter().filter(is_up));
     let lacks_device =
         host.feeder.as_ref().map_or(!process.had_feeder, |feeder| !feeder.has_device());
@@ -59,7 +63,7 @@ fn stale_process(host: &Host, process: &Process, fresh: &Config) -> Option<&'sta
     };
     if names(fresh) != names(&process.settings) || fresh.timing != process.settings.timing {
         Some("daemon")
-    } else if told.is_some_and(|told| !told.eq(host.record.iter().filter(is_up))) {
+    } else if told.is_some_and(|told| !told.eq(recorded.filter(is_up))) {
         Some("supervisor")
     } else {
         (decisions::is_needed(fresh, me) && lacks_device).then_some("feeder")
