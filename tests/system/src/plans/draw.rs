@@ -14,7 +14,7 @@ const MOST_ACCIDENTS: u64 = 7;
 /// than a failover.
 const PAUSES_MS: [u64; 8] = [0, 50, 400, 1100, 1500, 3800, 5000, 9000];
 
-pub(super) const EDITS: [Edit; 10] = [
+const EDITS: [Edit; 10] = [
     Edit::Votes,
     Edit::Promise,
     Edit::StopTimeout,
@@ -35,6 +35,14 @@ const MANNERS: [Manner; 5] = [
     Manner::FailingStop,
     Manner::FailingMonitor,
 ];
+
+/// Returns the edits that make another valid file. A fenced pair has equal votes, and one guard.
+pub(super) fn edits_of(shape: Shape) -> Vec<Edit> {
+    let is_possible = |edit: &Edit| {
+        shape.voters != Voters::FencedPair || !matches!(edit, Edit::Votes | Edit::Guard)
+    };
+    EDITS.into_iter().filter(is_possible).collect()
+}
 
 impl Plan {
     /// Draws the modes independently, then rounds if the shape is plain, and then storms.
@@ -122,7 +130,8 @@ impl Draw {
         let any = if is_on_holder { holder } else { self.one_of(&members) };
         let (other, part) = (self.one_of(&members), self.part());
         let group = self.random.pick(&[Group::Www, Group::App, Group::App, Group::Disk]);
-        let (edit, delivery) = (self.random.pick(&EDITS), self.random.pick(&DELIVERIES));
+        let (edit, delivery) =
+            (self.random.pick(&edits_of(self.shape)), self.random.pick(&DELIVERIES));
         let manner = self.random.pick(&MANNERS);
         let mut choices = vec![
             Accident::Crash { member: any },

@@ -130,20 +130,20 @@ impl Edit {
 mod tests {
     use lifesign_host::config::Config;
 
-    use super::super::draw::EDITS;
+    use super::super::draw::edits_of;
     use super::*;
 
     #[test]
     fn each_edit_makes_another_file_that_is_valid() {
-        for voters in [Voters::Three, Voters::Pair, Voters::Weighted] {
+        for voters in [Voters::Three, Voters::Pair, Voters::FencedPair, Voters::Weighted] {
             let shape = Shape { has_watchdog: true, ..Shape::of(voters) };
             let file =
                 |edits: &[Edit]| text(shape, &edits.iter().copied().collect(), Path::new("/a"));
-            for edit in EDITS {
+            for edit in edits_of(shape) {
                 assert_ne!(file(&[edit]), file(&[]), "{edit:?}");
                 Config::parse("edited", &file(&[edit])).unwrap();
             }
-            Config::parse("edited", &file(&EDITS)).unwrap();
+            Config::parse("edited", &file(&edits_of(shape))).unwrap();
         }
     }
 }
