@@ -26,6 +26,8 @@ pub(super) struct Listed {
     /// Its services, in the order of their start.
     pub(super) services: &'static [&'static str],
     pub(super) protection: Protection,
+    /// Whether it starts elsewhere only after a fence.
+    pub(super) is_fenced: bool,
 }
 
 /// When the services of a group must not run on two nodes.
@@ -152,6 +154,10 @@ impl Ledger {
     }
 
     fn judge_stop(&self, listed: &Listed, node: &str, service: &str) -> Option<String> {
+        // A timer starts it elsewhere, so a stop that fails holds up no other.
+        if !listed.is_fenced && self.hampered.contains(node) {
+            return None;
+        }
         let later = listed.services.iter().skip_while(|name| **name != service).skip(1);
         let mut left = later.filter(|name| self.runs(listed.name, name, node));
         left.next().map(|name| format!("{name} stops first and still runs"))
@@ -168,10 +174,16 @@ mod tests {
     use super::*;
 
     fn judged(lines: &[&str]) -> Vec<String> {
+        let listed = |name, services, protection| Listed {
+            name,
+            services,
+            protection,
+            is_fenced: name == "g",
+        };
         let mut ledger = Ledger::new(vec![
-            Listed { name: "g", services: &["db", "web"], protection: Protection::Always },
-            Listed { name: "s", services: &["x"], protection: Protection::WhileAble },
-            Listed { name: "h", services: &["x"], protection: Protection::None },
+            listed("g", &["db", "web"], Protection::Always),
+            listed("s", &["x", "y"], Protection::WhileAble),
+            listed("h", &["x"], Protection::None),
         ]);
         let mut text = String::new();
         let mut broken = Vec::new();
@@ -215,6 +227,14 @@ mod tests {
             assert_eq!(broken.len(), 1, "{lines:?}: {broken:?}");
             assert!(broken[0].contains(expected), "{broken:?}");
         }
+    }
+
+    #[test]
+    fn only_a_hampered_node_stops_out_of_order_and_never_what_is_fenced() {
+        let timed = ["a s x starting 1", "a s y starting 1", "a s x stopping 1"];
+        let fenced = ["a g db starting 1", "a g web starting 1", "a g db stopping 1"];
+        let hampered = |lines: &[&str]| judged(&[&["a * * hampered 0"], lines].concat()).len();
+        assert_eq!([judged(&timed).len(), hampered(&timed), hampered(&fenced)], [1, 0, 1]);
     }
 
     #[test]

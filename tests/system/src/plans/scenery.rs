@@ -42,7 +42,12 @@ pub(super) fn listed(shape: Shape) -> Vec<Listed> {
         APP if !shape.has_watchdog => Protection::WhileAble,
         _ => Protection::Always,
     };
-    let listed = |name| Listed { name, services: services_of(name), protection: protection(name) };
+    let listed = |name| Listed {
+        name,
+        services: services_of(name),
+        protection: protection(name),
+        is_fenced: name == DISK || shape.voters == Voters::FencedPair,
+    };
     GROUPS.map(listed).into()
 }
 
