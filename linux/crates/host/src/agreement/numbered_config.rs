@@ -50,9 +50,8 @@ impl fmt::Display for Unfit {
                 formatter,
                 "service {service} of group {group} uses the program of another service, \
                  so that program could run twice: give both services new names, or go back to the \
-                 previous file and take the program from the other service first; but if the other \
-                 nodes already run with this file, keep it, delete this node's .settings file in \
-                 state_dir, and start lifesign again"
+                 previous file and take the program from the other service first; if this node was \
+                 away while the others made that change, follow upgrading.md instead"
             ),
         }
     }
