@@ -24,7 +24,7 @@ impl Host {
             return vec![format!("{number} has no daemon"), saved];
         };
         let engine = node.engine();
-        let mut unmet = node.conditions().conditions.clone();
+        let mut unmet = node.conditions().conditions;
         unmet.retain(|(condition, _)| condition.state != State::Holds);
         let mut lines = vec![
             format!("{number} says {:?} with {:?}", node.verdict(), node.alerts()),
