@@ -35,6 +35,9 @@ esac
 const FENCE: &str = "#!/bin/sh\ngrep -q action=metadata || exit 1\n\
     echo '<resource-agent name=\"x\"><actions><action name=\"reboot\"/></actions></resource-agent>'\n";
 
+/// The changes by which the services `db` and `nfs` get each other's programs.
+const EXCHANGE: [[&str; 2]; 3] = [["'db']", "'old']"], ["'nfs']", "'db']"], ["'old']", "'nfs']"]];
+
 fn service(name: &str) -> String {
     let command = |verb| format!("{verb} = ['DIRECTORY/service', '{verb}', '{name}']\n");
     let commands = ["start", "stop", "monitor"].map(command).concat();
@@ -126,15 +129,65 @@ fn what_was_started_is_stopped_whatever_the_file_says_by_then() {
 fn what_was_started_is_stopped_before_an_exchange_of_programs_is_refused() {
     let setup = pair("stop", "").with_group("mail", &["alpha", "beta"]);
     served(setup.with_table("www", "stop", &service("nfs")), |trial| {
-        trial.await_that("both run", |trial| {
-            exists(trial, "db.alpha") && exists(trial, "nfs.alpha")
-        });
+        await_programs(trial, ["db.alpha", "nfs.alpha"]);
         trial.stop("beta");
         trial.kill_all("alpha");
-        change(trial, &[["'db']", "'old']"], ["'nfs']", "'db']"], ["'old']", "'nfs']"]]);
+        change(trial, &EXCHANGE);
         trial.start("alpha");
         trial.await_that("it refuses to start", |trial| !trial.cluster().is_running("alpha"));
         assert!(!exists(trial, "db.alpha") && !exists(trial, "nfs.alpha"));
+    });
+}
+
+/// Gives the services of two groups each other's programs while beta is stopped, by way of
+/// `exchange`. Then does what the manual says about beta's refusal, and parts the groups.
+fn rename_exchanged_services(exchange: impl FnOnce(&Trial)) {
+    let setup = pair("stop", "").with_group("mail", &["alpha", "beta"]);
+    served(setup.with_table("www", "stop", &service("nfs")), |trial| {
+        await_good(trial);
+        trial.stop("beta");
+        exchange(trial);
+        trial.start("beta");
+        trial.await_that("it refuses to start", |trial| !trial.cluster().is_running("beta"));
+        activate(trial, &[["name = 'db'", "name = 'one'"], ["name = 'nfs'", "name = 'other'"]]);
+        trial.start_again("beta");
+        await_good(trial);
+        trial.order("beta", &["takeover", "www"]);
+        await_programs(trial, ["db.beta", "nfs.alpha"]);
+    });
+}
+
+/// Changes the file, and has alpha make it active.
+fn activate(trial: &Trial, changes: &[[&str; 2]]) {
+    change(trial, changes);
+    trial.reload("alpha");
+    trial
+        .await_that("it is active", |trial| trial.ask("alpha", &["settings", "--diff"]).is_empty());
+}
+
+fn await_good(trial: &Trial) {
+    trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
+}
+
+fn await_programs(trial: &Trial, files: [&str; 2]) {
+    trial.await_that("both run", |trial| files.iter().all(|file| exists(trial, file)));
+}
+
+#[test]
+fn new_names_let_a_node_start_whose_exchange_nobody_else_has_read() {
+    rename_exchanged_services(|trial| change(trial, &EXCHANGE));
+}
+
+#[test]
+fn new_names_let_a_node_return_that_has_missed_an_exchange_in_two_steps() {
+    let restart_with = |trial: &Trial, changes: &[[&str; 2]], programs| {
+        activate(trial, changes);
+        ["www", "mail"].into_iter().for_each(|group| trial.order("alpha", &["restart", group]));
+        await_programs(trial, programs);
+    };
+    rename_exchanged_services(|trial| {
+        restart_with(trial, &[["'db']", "'a']"], ["'nfs']", "'b']"]], ["a.alpha", "b.alpha"]);
+        restart_with(trial, &[["'a']", "'nfs']"], ["'b']", "'db']"]], ["db.alpha", "nfs.alpha"]);
     });
 }
 

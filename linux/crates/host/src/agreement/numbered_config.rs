@@ -49,9 +49,8 @@ impl fmt::Display for Unfit {
             Self::Swapped { group, service } => write!(
                 formatter,
                 "service {service} of group {group} uses the program of another service, \
-                 so that program could run twice: give both services new names, or go back to the \
-                 previous file and take the program from the other service first; if this node was \
-                 away while the others made that change, follow upgrading.md instead"
+                 so that program could run twice: give both services new names on every node, \
+                 and start a stopped node only when that file is active on the running ones"
             ),
         }
     }
