@@ -60,11 +60,7 @@ impl World {
         let mut settled = self.clone();
         settled.calm_down();
         settled.run_for(settled.lasting_pause() + NEWS);
-        // A node that is rebooted meanwhile is news too.
-        let reboot = self.setup.boot_us + NEWS;
-        if settled.daemons().any(|it| has_fenced_within(it, reboot)) {
-            settled.run_for(reboot);
-        }
+        settled.run_until(self.convergence() + NEWS, |world| !world.has_news());
         if let Some(what) = settled.stale_plan() {
             return self.blame(Rule::FreshPlan, format!("{what}:{}", settled.account()));
         }
@@ -94,6 +90,15 @@ impl World {
         if let Some(what) = wrong {
             self.blame(Rule::GoodIsServed, what);
         }
+    }
+
+    /// Returns whether a daemon has just started, taken up a change, or had a node rebooted.
+    fn has_news(&self) -> bool {
+        let running = self.servers().filter(|host| host.has_daemon());
+        running.filter_map(Host::process).any(|process| {
+            process.node.engine().now().since(process.agreed).as_micros() < NEWS
+                || has_fenced_within(&process.node, self.setup.boot_us + NEWS)
+        })
     }
 
     /// Returns whether a server that says GOOD takes `holder` for the holder of a group, and says
