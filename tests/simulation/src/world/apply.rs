@@ -6,6 +6,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_node::input::Input;
 
+use super::host::Brain;
 use super::network::Burst;
 use super::{CLUSTER, World};
 use crate::fault::{Fault, Order, Trouble};
@@ -223,6 +224,9 @@ impl World {
                 }
                 _ => {}
             }
+        }
+        if let Some(Brain::Server(process)) = &mut self.hosts.at(place).brain {
+            process.is_told_to_leave |= order == Order::Leave;
         }
         self.command(host, |node, now| match order {
             Order::Standby => _ = node.order_standby(group, now),

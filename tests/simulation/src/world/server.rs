@@ -67,6 +67,8 @@ pub(super) struct Process {
     turn: Option<Instant>,
     /// How many turns in a row have ended without a sleep.
     restless: u16,
+    /// A primary begins to leave only after its checkpoint.
+    pub(super) is_told_to_leave: bool,
     /// Whether it has left gracefully, and is to start again.
     pub(super) has_exited: bool,
     restarts: bool,
@@ -98,6 +100,7 @@ impl Process {
             page: None,
             turn: None,
             restless: 0,
+            is_told_to_leave: false,
             has_exited: false,
         }
     }

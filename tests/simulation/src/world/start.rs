@@ -470,7 +470,9 @@ impl World {
         if error.abs() > assumed {
             self.set_clock_error(number, 0);
         }
-        let leaves = self.engine(number).is_some_and(Server::is_leaving);
+        let process = self.hosts.get(number).and_then(Host::process);
+        let leaves = process.is_some_and(|process| process.is_told_to_leave)
+            || self.engine(number).is_some_and(Server::is_leaving);
         if leaves
             || is_changed
             || self.hosts.get(number).is_some_and(Host::lacks_helper)
