@@ -72,7 +72,8 @@ impl World {
 
     /// Takes back what the operator has said: wherever a word still forbids anything, it is ended
     /// there, until nothing is forbidden anywhere. Who has just started cannot speak yet, and who
-    /// is paused may know a word of which nobody else has heard.
+    /// is paused may know a word of which nobody else has heard. A word on a disk returns with the
+    /// next start.
     pub(super) fn take_words_back(&mut self) {
         let heartbeat: Micros = self.setup.heartbeat_ms * 1000;
         for _ in 0..MOST_HEARTBEATS {
@@ -93,7 +94,10 @@ impl World {
             let groups = || GroupId::all().take(engine.config().groups.len());
             groups().any(|it| engine.is_disabled(it) || engine.maintenance_end(it).is_some())
         };
+        let saved = self.hosts.get(number).and_then(|host| host.disk.decree.as_ref());
+        let is_listed = self.latest_file().file.servers.contains(&number);
         self.engine(number).is_some_and(forbids)
+            || (is_listed && saved.is_some_and(|word| !word.state.disabled.is_empty()))
     }
 }
 
