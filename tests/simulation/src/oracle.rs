@@ -45,7 +45,7 @@ pub use verdict::{Assumption, Rule, Wrong};
 
 use lifesign_core::group::{Reason, Role};
 
-use crate::fault::{Edit, Fault, Helper, Manner, Order};
+use crate::fault::{Fault, Helper, Manner, Order};
 use crate::seen::{End, Seen};
 use crate::world::{Micros, Setup};
 use book::Book;
@@ -89,7 +89,7 @@ pub struct Oracle {
     resets: Resets,
     places: Places,
     readiness: Readiness,
-    /// The groups that may have begun anew under another name, and with new tokens.
+    /// The groups that a file has lacked or called otherwise, so that their tokens may begin anew.
     renamed: Vec<u8>,
     running: Running,
     service: Service,
@@ -388,9 +388,6 @@ impl Oracle {
 
     fn fault(&mut self, fault: &Fault, at: Micros) {
         self.note_broken(fault);
-        if let Fault::Edit { group, edit: Edit::RenameGroup | Edit::RemoveGroup, .. } = *fault {
-            self.renamed.push(group);
-        }
         if self.terms.has_mixed_names {
             return;
         }

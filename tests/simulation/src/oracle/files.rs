@@ -30,6 +30,8 @@ pub(crate) struct FileTerms {
 pub(crate) struct GroupTerms {
     /// Whether the file has it with the name and the virtual IP that it had at first.
     pub(crate) is_same: bool,
+    /// Whether the file has it with that name, whatever its virtual IP is.
+    pub(crate) has_first_name: bool,
     pub(crate) guard: Guard,
     pub(crate) promise: Micros,
     /// How long its stop may take, with the watchdog.
@@ -114,6 +116,9 @@ impl Terms {
 impl Oracle {
     /// Takes note of a file by which any node may go from now on.
     pub(crate) fn admit(&mut self, file: &FileTerms) {
+        let numbered = (0..).zip(&file.groups);
+        self.renamed
+            .extend(numbered.filter_map(|(at, group)| (!group.has_first_name).then_some(at)));
         let terms = &mut self.terms;
         terms.widen_spans(file);
         terms.admit_groups(file);

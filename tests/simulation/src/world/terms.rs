@@ -44,6 +44,7 @@ impl Text {
         };
         GroupTerms {
             is_same: !group.is_renamed && group.addresses == [number],
+            has_first_name: !group.is_renamed && group.is_present(),
             guard: group.guard,
             promise: read.map_or(0, |read| read.promise.as_micros()),
             stop: stop.map_or(0, Duration::as_micros),

@@ -20,6 +20,7 @@ fn first_file() -> FileTerms {
         remote: Vec::new(),
         groups: vec![GroupTerms {
             is_same: true,
+            has_first_name: true,
             guard: Guard::Address,
             promise: 25 * MS,
             stop: 0,
