@@ -125,10 +125,6 @@ impl World {
             let holder = outlook::holder(engine, id)?;
             server_named(&process.settings.nodes.get(holder.index())?.name)
         };
-        let has_quorum = engine
-            .config()
-            .quorum
-            .is_met_by(engine.member().peers.alive().with(engine.config().me));
         // The exceptions of `safety.md`.
         let is_agreed =
             self.daemons().all(|it| it.engine().config().digest == engine.config().digest);
@@ -161,8 +157,18 @@ impl World {
             && is_last_resort
             && outlook::holder(engine, id).is_some();
         let is_excused = is_barred || is_worked_on || is_unneeded || lacks_follower || is_untold;
-        self.is_fit(number, group) && has_quorum && is_agreed && !is_excused
+        self.is_fit(number, group) && has_quorum(node) && is_agreed && !is_excused
     }
+}
+
+/// Returns whether `daemon` hears a quorum. A member with an empty disk gets its vote from one.
+fn has_quorum(daemon: &Daemon) -> bool {
+    let (engine, alerts) = (daemon.engine(), daemon.alerts());
+    let has_vote =
+        |member: &NodeId| alerts.iter().all(|(alert, _)| *alert != Alert::NoVote(*member));
+    let me = (!engine.member().change.is_new()).then_some(engine.config().me);
+    let heard = engine.member().peers.alive().iter().chain(me);
+    engine.config().quorum.is_met_by(heard.filter(has_vote).collect())
 }
 
 /// Returns whether the dongle refuses to reset `node`, because it has heard a farewell or a later
