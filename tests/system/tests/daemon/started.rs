@@ -10,6 +10,7 @@ use lifesign_system_tests::trial::{self, Setup, Trial};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use super::agreement::await_good;
 use crate::PROGRAM;
 
 /// A program that runs while there is a file `NAME.NODE`, and notes in `twice` if it is started
@@ -163,10 +164,6 @@ fn activate(trial: &Trial, changes: &[[&str; 2]]) {
     trial.reload("alpha");
     trial
         .await_that("it is active", |trial| trial.ask("alpha", &["settings", "--diff"]).is_empty());
-}
-
-fn await_good(trial: &Trial) {
-    trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
 }
 
 fn await_programs(trial: &Trial, files: [&str; 2]) {
@@ -561,7 +558,7 @@ fn one_file_does_not_start_a_guarded_service_on_every_node() {
         [trial::WITNESS, "alpha"].into_iter().for_each(|name| trial.start(name));
         trial.await_holder("alpha");
         trial.start_with("beta", &own);
-        trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
+        await_good(trial);
         drop(trial.write_changed("beta.toml", "stop_timeout", "everywhere = true\nstop_timeout"));
         trial.reload("beta");
         trial.await_that("it is read", |trial| !trial.status("beta")["pending"].is_null());
