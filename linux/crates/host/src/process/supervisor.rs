@@ -249,10 +249,16 @@ struct Heard {
     is_good_order: bool,
 }
 
-fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
+/// Keeps the usual signals from ending this process. If one stops it, the daemon's end wakes it.
+fn withstand_signals() {
     let mut blocked = SigSet::empty();
     blocked.extend([Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP, Signal::SIGQUIT]);
     let _blocked = blocked.thread_block();
+    let _arranged = nix::sys::prctl::set_pdeathsig(Signal::SIGCONT);
+}
+
+fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
+    withstand_signals();
     let _named = nix::sys::prctl::set_name(c"lifesign-watch");
     // It has to be quick when the machine is not: a dead daemon's address helps nobody.
     let _obtained = realtime::hurry(realtime::PRIORITY);
