@@ -25,7 +25,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let (read, epoch) = self.settings.read.as_ref()?;
         let version = self.member.change.version();
         let is_other = read.config.digest.to_le_bytes() != version.digest;
-        (*epoch == version.epoch && is_other).then_some(&read.config)
+        (*epoch >= version.epoch && is_other).then_some(&read.config)
     }
 
     /// Returns whether `node` is a server of the settings in force that has not read those with

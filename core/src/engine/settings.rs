@@ -122,6 +122,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     ///
     /// An earlier start may have read them in the epoch `before`. If others came into force since,
     /// they are no wish any more, but this server goes on listening to the members that they name.
+    /// Settings that are to follow the change under way count as read in the next epoch.
     ///
     /// # Errors
     /// There is no room for them.

@@ -34,7 +34,10 @@ impl<E: Driven> Node<E> {
             return Proposal::None;
         }
         if is_applied || self.reload.last_read.0 != file.plain {
-            self.reload.last_read = (file.plain, epoch);
+            // The change that is under way is older than this file, and does not outdate it.
+            let under_way = self.engine.member().change.latest();
+            let follows = under_way.is_some_and(|next| next.digest != file.digest.to_le_bytes());
+            self.reload.last_read = (file.plain, epoch.saturating_add(follows.into()));
             self.reload.wish =
                 Some(if is_applied { Wish::Consent } else { Wish::Without(self.known_absent()) });
         }

@@ -85,8 +85,8 @@ impl Outset {
         let refusal = refusal.cloned();
         let own = own.ok();
         let digest = own.as_ref().map_or(last.digest, Known::plain);
-        let epoch =
-            if is_earlier || digest == last.digest { last.epoch } else { record.version.epoch };
+        let is_new = !is_earlier && digest != last.digest;
+        let epoch = own.as_ref().filter(|_| is_new).map_or(last.epoch, |new| epoch_of(new, record));
         let read = match own {
             Some(own) if own.digest() == in_force.digest() => {
                 in_force = own;
@@ -133,6 +133,12 @@ impl Outset {
         engine.agree_from_first_meeting(self.in_force.terms(), self.record.is_some());
         engine.set_names(names(&self.running(), self.me));
     }
+}
+
+/// Returns the epoch in which a `new` file counts as read. It follows a change that is under way.
+fn epoch_of(new: &Known, record: Record) -> u32 {
+    let follows = record.accepted.is_some_and(|next| next.digest != new.digest());
+    record.version.epoch.saturating_add(follows.into())
 }
 
 /// Gives the `running` settings those keys of the `own` file that only a start can take. A new node

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use lifesign_core::change::Version;
+use lifesign_core::change::{Next, Version};
+use lifesign_core::group::Token;
 
 use super::*;
 use crate::config::sample::EXAMPLE;
@@ -70,6 +71,15 @@ fn a_node_starts_with_what_it_remembers_and_else_with_its_file() {
         assert_eq!(outset.read.as_ref().map(|it| &*it.file.source), proposed, "{name}");
         assert_eq!(outset.last_read.epoch, epoch, "{name}");
     }
+}
+
+#[test]
+fn a_file_that_is_new_at_a_start_follows_the_change_that_is_under_way() {
+    let (next, later) = (other_address(), edited("10.77.0.100", "10.77.0.102"));
+    let Memory::Agreed(mut agreed) = memory(EXAMPLE, &[EXAMPLE, &next]) else { unreachable!() };
+    agreed.record.accepted = Some(Next { ballot: Token(1), digest: known(&next).digest() });
+    let epoch_of = |file| start(file, Memory::Agreed(agreed.clone())).last_read.epoch;
+    assert_eq!([epoch_of(&next), epoch_of(&later)], [EPOCH, EPOCH + 1]);
 }
 
 #[test]
