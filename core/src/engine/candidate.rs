@@ -193,6 +193,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             self.with(group, |state| state.role = Role::Claiming(disputed));
         }
         if self.obstacle(group).is_none() {
+            if self.knows_larger_token_in_pair(group, token) {
+                return self.withdraw(group, Reason::Unanswered);
+            }
             let reason = dissenter.map_or(Reason::Granted, Reason::Disputed);
             self.set_role(group, Role::Starting(token), reason);
             let placed = asked.then_some(self.now);

@@ -43,6 +43,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.is_fenced_pair() && wants.any(|want| want.phase.is_held() && want.token >= token)
     }
 
+    /// Returns whether the other node has shown a larger token for `group` than `token`. It may
+    /// have held the group under any token up to that, and cannot object once it is fenced.
+    pub(super) fn knows_larger_token_in_pair(&self, group: GroupId, token: Token) -> bool {
+        self.is_fenced_pair() && self.group(group).is_some_and(|state| state.largest > token)
+    }
+
     /// Returns the nodes that have to accept a change, whatever quorums have.
     pub(super) fn needed_acceptors(&self) -> NodeSet {
         let living = self.member.peers.alive().with(self.config.me);

@@ -211,6 +211,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "pair-starts-under-smaller-token",
+        "So it does if the other has only claimed it under a larger token.",
+        &[Change {
+            file: "core/src/engine/candidate.rs",
+            find: "if self.knows_larger_token_in_pair(group, token) {",
+            replace: "if self.knows_larger_token_in_pair(group, token) && false {",
+        }],
+    ),
+    caught(
         "pair-changes-before-it-has-saved",
         "A node of a pair ends a change only once it has saved it too.",
         &[Change {
