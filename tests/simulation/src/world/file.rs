@@ -239,6 +239,9 @@ impl File {
     pub(super) fn load(self, setup: &Setup) -> Result<Text, String> {
         let text = self.text(setup);
         let settings = Config::parse("lifesign.toml", &text).map_err(|why| why.to_string())?;
+        for node in settings.quorum.nodes().iter().take(1) {
+            settings.engine_config(node, Duration::ZERO).map_err(|why| why.to_string())?;
+        }
         Ok(Text { file: self, loaded: Loaded::new(settings, text) })
     }
 }
