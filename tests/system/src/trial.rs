@@ -221,10 +221,19 @@ impl Trial {
 
     /// Sends a signal to the executor of `name`, the process that runs its commands.
     pub fn signal_executor(&mut self, name: &str, signal: Signal) {
+        self.signal_process(name, "lifesign-exec", signal);
+    }
+
+    /// Sends a signal to the supervisor of `name`.
+    pub fn signal_supervisor(&mut self, name: &str, signal: Signal) {
+        self.signal_process(name, "lifesign-watch", signal);
+    }
+
+    fn signal_process(&mut self, name: &str, process: &str, signal: Signal) {
         let ids = self.cluster.lab_mut().machine(name).process_ids().expect("processes");
         let comm = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
-        let executor = ids.into_iter().find(|id| comm(id).trim() == "lifesign-exec");
-        kill(Pid::from_raw(executor.expect("an executor")), signal).expect("a signal");
+        let id = ids.into_iter().find(|id| comm(id).trim() == process);
+        kill(Pid::from_raw(id.expect(process)), signal).expect("a signal");
     }
 
     /// Kills the daemon of `name` and nothing else.

@@ -202,6 +202,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "stopped-supervisor-sleeps-on",
+        "The end of the daemon wakes a supervisor that a signal has stopped.",
+        &[Change {
+            file: "linux/crates/host/src/process/supervisor.rs",
+            find: "set_pdeathsig(Signal::SIGCONT)",
+            replace: "set_pdeathsig(None)",
+        }],
+    ),
+    caught(
+        "change-outdates-a-later-file",
+        "A file that is read while a change is under way follows that change.",
+        &[Change {
+            file: "core/node/src/node/agreement.rs",
+            find: "epoch.saturating_add(follows.into())",
+            replace: "epoch.saturating_add((follows && false).into())",
+        }],
+    ),
+    caught(
         "notice-before-a-stop",
         "A daemon without its executor gives no notice when a service has to stop.",
         &[Change {

@@ -179,6 +179,12 @@ fn a_node_changes_sides_only_when_its_services_have_stopped() {
     play_seeds(365..366);
 }
 
+/// In this seed, a node sees a claim under a larger token than its own, and then fences the other.
+#[test]
+fn a_node_starts_under_no_smaller_token_than_the_other_has_shown() {
+    play_seeds(199..200);
+}
+
 #[test]
 fn many_more_accidents() {
     play_seeds(100..1600);

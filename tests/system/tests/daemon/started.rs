@@ -488,6 +488,34 @@ fn a_stop_wakes_an_executor_that_a_signal_has_stopped() {
 }
 
 #[test]
+fn the_end_of_the_daemon_wakes_a_supervisor_that_a_signal_has_stopped() {
+    served(pair("stop", ""), |trial| {
+        trial.signal_supervisor("alpha", Signal::SIGSTOP);
+        trial.kill("alpha");
+        trial.await_that("it moves", |trial| exists(trial, "db.beta"));
+    });
+}
+
+#[test]
+fn a_file_that_is_reloaded_during_a_change_follows_it() {
+    served(pair("stop", ""), |trial| {
+        await_good(trial);
+        let before = epoch(trial);
+        trial.write("busy", "");
+        trial.write("db.waits", "busy");
+        change(trial, &[["name = 'db'", "name = 'one'"]]);
+        reload_both(trial);
+        trial.await_that("it stops for the change", |trial| exists(trial, "stops"));
+        change(trial, &[["name = 'one'", "name = 'db'"]]);
+        reload_both(trial);
+        remove(trial, "busy");
+        trial.await_that("both are through", |trial| epoch(trial) == before + 2);
+        await_good(trial);
+        assert_eq!(trial.ask("beta", &["settings", "--diff"]), "");
+    });
+}
+
+#[test]
 fn a_stop_command_of_forty_kilobytes_is_run_by_daemon_and_supervisor() {
     let long = format!("'stop', 'db', '{}']", "x".repeat(40_000));
     with(pair("stop", ""), |trial| {
