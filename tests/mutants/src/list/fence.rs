@@ -204,11 +204,18 @@ pub(super) const MUTANTS: &[Mutant] = &[
     caught(
         "pair-starts-under-old-claim",
         "A node of a pair claims again if the other holds the group under a larger token.",
-        &[Change {
-            file: "core/src/engine/candidate.rs",
-            find: "if self.is_outbid_in_pair(group, token) {",
-            replace: "if self.is_outbid_in_pair(group, token) && false {",
-        }],
+        &[
+            Change {
+                file: "core/src/engine/candidate.rs",
+                find: "if self.is_outbid_in_pair(group, token) {",
+                replace: "if self.is_outbid_in_pair(group, token) && false {",
+            },
+            Change {
+                file: "core/src/engine/pair.rs",
+                find: "state.largest > token",
+                replace: "state.largest > token && false",
+            },
+        ],
     ),
     caught(
         "pair-starts-under-smaller-token",
