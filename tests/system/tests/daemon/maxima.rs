@@ -120,7 +120,7 @@ fn add_links_and_witnesses(trial: &mut Trial) {
             folder.display()
         );
         trial.write(&format!("{name}.toml"), &settings);
-        let _ = writeln!(script, "mkdir {name}\n{} witness {name}.toml &", release().display());
+        let _ = writeln!(script, "mkdir {name}\n{} witness {name}.toml &", packaged().display());
         let _ = writeln!(text, "[[witness]]\nname = '{name}'");
         members.push(format!("{name} = '{address}'"));
     }
@@ -138,9 +138,9 @@ fn add_links_and_witnesses(trial: &mut Trial) {
     trial.cluster_mut().start("client", Command::new(folder.join("witnesses"))).unwrap();
 }
 
-/// Sixteen nodes share two processors, so they need optimised code.
-fn release() -> PathBuf {
-    Path::new(PROGRAM).with_file_name("../release/subject")
+/// Sixteen nodes share two processors, so they need the program that is installed.
+fn packaged() -> PathBuf {
+    Path::new(PROGRAM).with_file_name("../dist/lifesign")
 }
 
 /// Starts the nodes, and waits until they are GOOD.
@@ -200,12 +200,12 @@ fn the_status_answers_while_everything_fails() {
 
 #[test]
 fn sixteen_nodes_outlast_a_crash_and_answer_while_everything_fails() {
-    if !release().exists() {
-        needs::skip("there is no release build; run `tests/run soak maxima`");
+    if !packaged().exists() {
+        needs::skip("there is no build with the profile `dist`; run `tests/run soak maxima`");
     }
     let spans = "heartbeat = '3s'\ndead = '20s'\npromise = '25s'\nsettle = '40s'\n";
     let tables = tables().replace("'20s'", "'5m'").replace("'30s'", "'2m'\nstart_timeout = '2m'");
-    trial::run(release().to_str().unwrap(), guarded(Setup::of(&NODES), spans, &tables), |trial| {
+    trial::run(packaged().to_str().unwrap(), guarded(Setup::of(&NODES), spans, &tables), |trial| {
         // Three long waits take more than a sandbox allows.
         nix::unistd::alarm::set(1500);
         use_bridge(trial);
