@@ -87,6 +87,12 @@ fn lines(trial: &Trial, file: &str) -> usize {
     fs::read_to_string(trial.cluster().directory().join(file)).unwrap_or_default().lines().count()
 }
 
+/// Returns the nodes on which a service runs.
+fn holders(trial: &Trial) -> BTreeSet<String> {
+    let files = fs::read_dir(trial.cluster().directory().join("runs")).unwrap();
+    files.map(|file| file.unwrap().path().extension().unwrap().display().to_string()).collect()
+}
+
 fn ip(words: &str) {
     assert!(needs::command(&format!("ip {words}")).status().unwrap().success(), "ip {words}");
 }
@@ -204,14 +210,17 @@ fn sixteen_nodes_outlast_a_crash_and_answer_while_everything_fails() {
         needs::skip("there is no build with the profile `dist`; run `tests/run soak maxima`");
     }
     let spans = "heartbeat = '3s'\ndead = '20s'\npromise = '25s'\nsettle = '40s'\n";
-    let tables = tables().replace("'20s'", "'5m'").replace("'30s'", "'2m'\nstart_timeout = '2m'");
+    // Standbys run the monitors too. One round of all 32,768 takes two slow processors 90 s.
+    let tables = tables().replace("'20s'", "'5m'").replace("'30s'", "'5m'\nstart_timeout = '2m'");
     trial::run(packaged().to_str().unwrap(), guarded(Setup::of(&NODES), spans, &tables), |trial| {
         // Three long waits take more than a sandbox allows.
         nix::unistd::alarm::set(1500);
         use_bridge(trial);
         add_links_and_witnesses(trial);
         begin(trial, &NODES);
-        trial.crash("alpha");
+        // If the voters are late, alpha withdraws its first claims and others get those groups.
+        let holders = holders(trial);
+        holders.iter().for_each(|name| trial.crash(name));
         wait("others have started all", || lines(trial, "starts") == 2 * GROUPS * SERVICES);
         trial.write("fails", "");
         wait("a monitor of each group has failed", || {
@@ -220,7 +229,7 @@ fn sixteen_nodes_outlast_a_crash_and_answer_while_everything_fails() {
             groups.collect::<BTreeSet<_>>().len() == GROUPS
         });
         // Each node has an eighth of a processor, so one question may time out.
-        for name in &NODES[1..] {
+        for name in NODES.into_iter().filter(|name| !holders.contains(*name)) {
             wait("it tells of failures", || {
                 let status = trial.status(name);
                 status["summary"]["verdict"].as_str().is_some_and(|verdict| verdict != "GOOD")
