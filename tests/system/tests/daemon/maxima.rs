@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -126,7 +126,7 @@ fn add_links_and_witnesses(trial: &mut Trial) {
             folder.display()
         );
         trial.write(&format!("{name}.toml"), &settings);
-        let _ = writeln!(script, "mkdir {name}\n{} witness {name}.toml &", packaged().display());
+        let _ = writeln!(script, "mkdir {name}\n{} witness {name}.toml &", packaged());
         let _ = writeln!(text, "[[witness]]\nname = '{name}'");
         members.push(format!("{name} = '{address}'"));
     }
@@ -144,9 +144,13 @@ fn add_links_and_witnesses(trial: &mut Trial) {
     trial.cluster_mut().start("client", Command::new(folder.join("witnesses"))).unwrap();
 }
 
-/// Sixteen nodes share two processors, so they need the program that is installed.
-fn packaged() -> PathBuf {
-    Path::new(PROGRAM).with_file_name("../dist/lifesign")
+/// Returns the program as it is installed. One that is not optimised is too slow for the maxima.
+fn packaged() -> String {
+    let program = Path::new(PROGRAM).with_file_name("../dist/lifesign");
+    if !program.exists() {
+        needs::skip("there is no build with the profile `dist`; run `tests/run soak maxima`");
+    }
+    program.display().to_string()
 }
 
 /// Starts the nodes, and waits until they are GOOD.
@@ -169,7 +173,7 @@ fn guarded(setup: Setup, spans: &str, tables: &str) -> Setup {
 
 fn with_pair(body: impl FnOnce(&mut Trial)) {
     let spans = "heartbeat = '500ms'\ndead = '8s'\npromise = '10s'\nsettle = '20s'\n";
-    trial::run(PROGRAM, guarded(Setup::pair(), spans, &tables()), |trial| {
+    trial::run(&packaged(), guarded(Setup::pair(), spans, &tables()), |trial| {
         begin(trial, &NODES[..2]);
         body(trial);
         assert!(!trial.cluster().directory().join("twice").exists());
@@ -206,13 +210,10 @@ fn the_status_answers_while_everything_fails() {
 
 #[test]
 fn sixteen_nodes_outlast_a_crash_and_answer_while_everything_fails() {
-    if !packaged().exists() {
-        needs::skip("there is no build with the profile `dist`; run `tests/run soak maxima`");
-    }
     let spans = "heartbeat = '3s'\ndead = '20s'\npromise = '25s'\nsettle = '40s'\n";
     // Standbys run the monitors too. One round of all 32,768 takes two slow processors 90 s.
     let tables = tables().replace("'20s'", "'5m'").replace("'30s'", "'5m'\nstart_timeout = '2m'");
-    trial::run(packaged().to_str().unwrap(), guarded(Setup::of(&NODES), spans, &tables), |trial| {
+    trial::run(&packaged(), guarded(Setup::of(&NODES), spans, &tables), |trial| {
         // Three long waits take more than a sandbox allows.
         nix::unistd::alarm::set(1500);
         use_bridge(trial);
