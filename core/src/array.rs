@@ -41,6 +41,12 @@ impl<'de, T: Deserialize<'de>, const LEN: usize> Visitor<'de> for Elements<T, LE
             array.push(element).map_err(|_| A::Error::invalid_length(LEN, &self))?;
         }
         let found = array.len();
-        array.into_array().map_err(|_| A::Error::invalid_length(found, &self))
+        whole(array).ok_or_else(|| A::Error::invalid_length(found, &self))
     }
+}
+
+// Inlined, it moves all peers field by field, which takes the optimizer a minute.
+#[inline(never)]
+fn whole<T, const LEN: usize>(elements: Vec<T, LEN>) -> Option<[T; LEN]> {
+    elements.into_array().ok()
 }
