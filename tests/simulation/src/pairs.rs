@@ -234,10 +234,10 @@ impl Pairs {
         self.0.extend(other.0);
     }
 
-    /// Takes seeds from the beginning of a range, and returns those that promise to add a pair.
+    /// Takes seeds from the beginning of a range, and returns a few that promise the missing pairs.
     #[must_use]
     pub fn choose(&self, seeds: &mut Range<u64>) -> Vec<u64> {
-        let (mut expected, mut chosen) = (self.clone(), Vec::new());
+        let (mut expected, mut offers) = (self.clone(), Vec::new());
         let mut edits = Self::default();
         edits.add_edits(Edit::all());
         while expected.0.len() < POSSIBLE.0.len()
@@ -253,11 +253,11 @@ impl Pairs {
             }
             let promised = Self::promised(seed);
             if !promised.0.is_subset(&expected.0) {
+                offers.push(Offer { seed, pairs: &promised.0 - &self.0 });
                 expected.add(promised);
-                chosen.push(seed);
             }
         }
-        chosen
+        richest(offers)
     }
 
     /// Returns whether every possible pair was played, and none that is called impossible.
@@ -265,6 +265,26 @@ impl Pairs {
     pub fn are_complete(&self) -> bool {
         self.0 == POSSIBLE.0
     }
+}
+
+/// A seed, and the missing pairs that it promises.
+struct Offer {
+    seed: u64,
+    pairs: BTreeSet<Pair>,
+}
+
+/// Takes the seed that adds most, again and again, until the others add nothing.
+fn richest(mut offers: Vec<Offer>) -> Vec<u64> {
+    let mut chosen = Vec::new();
+    offers.sort_by_key(|offer| offer.pairs.len());
+    while let Some(best) = offers.pop().filter(|offer| !offer.pairs.is_empty()) {
+        for offer in &mut offers {
+            offer.pairs.retain(|pair| !best.pairs.contains(pair));
+        }
+        offers.sort_by_key(|offer| offer.pairs.len());
+        chosen.push(best.seed);
+    }
+    chosen
 }
 
 impl fmt::Display for Pairs {
