@@ -234,16 +234,25 @@ impl Fencing {
         self.survivors = self.survivors.difference(tested);
     }
 
-    /// Forgets the failures of devices that are called in another way now.
-    pub(crate) fn configure(&mut self, before: &Config, config: &Config) {
+    /// Begins again against each server whose devices have changed. An operation knows them only by
+    /// their places, so it would take one of two power supplies for the device that was there.
+    pub(crate) fn configure(&mut self, before: &Config, config: &Config, out: &mut Effects) {
         self.pair.delay = config.fence_delay;
+        let mut changed = NodeSet::EMPTY;
         for target in &mut self.targets {
-            let at = target.operation.target().index();
-            if before.fences.get(at) != config.fences.get(at) {
+            let server = target.operation.target();
+            if before.fences.get(server.index()) != config.fences.get(server.index()) {
                 target.failures.clear();
-                target.storage = storage_fences(target.operation.target(), config);
+                target.storage = storage_fences(server, config);
+                changed.insert(server);
             }
         }
+        changed.iter().for_each(|server| self.begin_again(server, config, out));
+    }
+
+    /// Returns whether a claim waits until some server is fenced.
+    pub(crate) fn holds_up_a_claim(&self, engine: &Engine) -> bool {
+        self.targets.iter().any(|target| target.is_waited_for(engine))
     }
 
     /// Begins to fence a server for the claim of `group`.

@@ -419,7 +419,7 @@ impl<E: Driven> Node<E> {
             group.configure(id, new, me, &mut self.out, self.now);
         }
         self.take_in_stamps(&stamps);
-        self.fencing.configure(&self.config, &config);
+        self.fencing.configure(&self.config, &config, &mut self.out);
         self.configure_quorum_disk(&config);
         self.config = config;
         self.tell_storage_fences();

@@ -2,7 +2,7 @@
 //!
 //! Without it no monitor or health check runs, so a group could stay down here unnoticed. Only a
 //! new daemon has a new executor. This one exits once that costs no more than a failover, and
-//! at once if a service has to stop, or was starting.
+//! at once if a service has to stop, or was starting, or a claim needs a fence agent.
 
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::time::{Duration, Instant};
@@ -41,7 +41,7 @@ impl<E: Driven> Node<E> {
         let needs_stop =
             |group: &Group| group.config.guard == Guard::Stop && group.lifecycle.may_run() > 0;
         let must_stay = self.losses.supervisor && self.groups.iter().any(needs_stop);
-        if self.groups.iter().any(is_starting) && !must_stay {
+        if (self.groups.iter().any(is_starting) || self.needs_to_fence()) && !must_stay {
             return true;
         } else if self.losses.supervisor {
             // The next daemon stops all services by the record, which is better than never.
@@ -49,6 +49,13 @@ impl<E: Driven> Node<E> {
             return stopping.any(|(id, group)| group.config.guard == Guard::Stop && is_lost(id));
         }
         stopping.next().is_some() || (is_cheap && self.now.since(since) >= NOTICE)
+    }
+
+    /// In a fenced pair, what is served stays: the next daemon would wait for a confirmation.
+    fn needs_to_fence(&self) -> bool {
+        let serves = self.groups.iter().any(|group| group.lifecycle.is_up());
+        self.fencing.holds_up_a_claim(&self.engine)
+            && !(serves && self.config.fence_delay.is_some())
     }
 
     fn has_quorum_without_me(&self) -> bool {

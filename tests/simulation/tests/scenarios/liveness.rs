@@ -11,7 +11,7 @@ use lifesign_node::alert::Alert;
 use lifesign_node::input::Input;
 use lifesign_node::lifecycle::Lifecycle;
 use lifesign_node::verdict::Verdict;
-use lifesign_tests::fault::{Fault, Manner, Order};
+use lifesign_tests::fault::{Fault, Helper, Manner, Order};
 use lifesign_tests::story::{MS, expect_holder, group, safe};
 use lifesign_tests::world::{Mishap, Setup, Wiring, World};
 
@@ -249,6 +249,16 @@ fn a_daemon_without_its_executor_exits_if_a_group_is_stuck() {
     say(&mut world, 1, Order::Takeover);
     world.run_for(1000 * MS);
     assert!(!world.is_running(0), "{}", world.told());
+}
+
+#[test]
+fn a_daemon_without_its_executor_exits_if_it_has_to_fence() {
+    let fenced = Setup { guard: Guard::Fence, has_fence_agents: true, ..Setup::standard(2, 1) };
+    let mut world = running(fenced, 12);
+    world.crash(0);
+    world.kill_helper(1, Helper::Executor);
+    world.run_for(30_000 * MS);
+    assert_eq!(world.holder(0), Some(1), "{}", world.told());
 }
 
 #[test]

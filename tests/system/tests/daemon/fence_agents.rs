@@ -140,6 +140,31 @@ fn two_power_supplies_are_off_together_before_they_are_on_again() {
 }
 
 #[test]
+fn a_fencing_begins_again_with_the_devices_of_a_reloaded_file() {
+    served(&fence("fence_one", "# one device"), |trial| {
+        trial.write("fence_one.fails", "");
+        trial.crash("alpha");
+        trial.await_that("the device fails", |trial| {
+            trial.has_alert("beta", AlertKind::FenceFailed, "www/alpha")
+        });
+        trial.write("fence_two.fails", "");
+        let place = trial.cluster().directory().display().to_string();
+        let supplies = format!("level = 1\n{}", fence("fence_two", "level = 1"));
+        let text = fs::read_to_string(trial.settings()).unwrap();
+        let text = text.replace("# one device", &supplies.replace("DIRECTORY", &place));
+        fs::write(trial.settings(), text).unwrap();
+        trial.reload("beta");
+        let was_called = |trial: &Trial, call: &str| calls(trial).iter().any(|line| line == call);
+        trial.await_that("it begins again", |trial| was_called(trial, "fence_one off alpha"));
+        remove(trial, "fence_one.fails");
+        trial.await_that("the second fails", |trial| was_called(trial, "fence_two off alpha"));
+        assert!(trial.lab().holders(0).is_empty(), "one of two is nothing");
+        remove(trial, "fence_two.fails");
+        trial.await_holder("beta");
+    });
+}
+
+#[test]
 fn what_does_not_end_in_time_is_never_done_and_is_tried_again() {
     served(&fence("fence_one", "limit = \"500ms\""), |trial| {
         trial.write("fence_one.hangs", "");
