@@ -229,6 +229,11 @@ impl Trial {
         self.signal_process(name, "lifesign-watch", signal);
     }
 
+    /// Sends a signal to the process that feeds the watchdog of `name`.
+    pub fn signal_feeder(&mut self, name: &str, signal: Signal) {
+        self.signal_process(name, "lifesign-feed", signal);
+    }
+
     fn signal_process(&mut self, name: &str, process: &str, signal: Signal) {
         let ids = self.cluster.lab_mut().machine(name).process_ids().expect("processes");
         let comm = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();

@@ -335,7 +335,7 @@ impl Daemon {
         self.look_up_witnesses(now);
         self.note_surroundings();
         self.companions.recording.look(&mut self.node);
-        self.companions.watchdog.repeat_order();
+        self.companions.watchdog.look(&mut self.node);
         self.groups.look_at_supervisor(&mut self.node);
         self.groups.look_at_absent_tables(&mut self.node);
         self.groups.look_at_silent_holders(&self.node, now);

@@ -256,6 +256,24 @@ fn a_node_without_the_required_watchdog_leaves_the_group_alone() {
 }
 
 #[test]
+fn a_feeder_that_hangs_on_a_standby_is_noticed_until_it_goes_on() {
+    tried(|trial| {
+        let has_alert = |trial: &Trial, node| trial.has_alert(node, AlertKind::WatchdogUnarmed, "");
+        trial.await_that("it rests", |trial| watchdog(trial, "beta")["state"] == "resting");
+        trial.signal_feeder("beta", Signal::SIGSTOP);
+        trial.await_that("an alert tells it", |trial| has_alert(trial, "beta"));
+        assert!(!has_alert(trial, "alpha"), "{}", trial.status("alpha"));
+        trial.signal_feeder("beta", Signal::SIGCONT);
+        trial.await_that("the alert ends", |trial| !has_alert(trial, "beta"));
+        trial.expect_throughout(7_000, "a resting feeder is heard", |trial| {
+            !has_alert(trial, "beta")
+        });
+        trial.order("beta", &["takeover", "www"]);
+        trial.await_holder("beta");
+    });
+}
+
+#[test]
 fn a_watchdog_that_is_not_required_may_be_missing() {
     with("required = false\n", [None, Some(Kind::obedient())], |trial| {
         trial.begin();

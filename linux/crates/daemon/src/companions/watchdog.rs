@@ -20,6 +20,10 @@ use crate::node::Node;
 /// How lines on the watchdog begin.
 const WATCHDOG: &str = "watchdog: ";
 
+/// After so many looks without a word, the feeder hangs. It speaks at least every two seconds.
+/// Looks are counted, and not time, because the daemon may have stood still itself.
+const SILENT_LOOKS: u8 = 5;
+
 /// This machine's watchdog.
 #[derive(Debug, Default)]
 pub(crate) struct Watchdog {
@@ -37,6 +41,8 @@ struct Device {
     is_claimed: bool,
     /// Whether it is to be armed.
     is_needed: bool,
+    /// How often the daemon has looked since the feeder's last word.
+    silent_looks: u8,
     /// How the last watchdog of this node that was not fed any more has bitten.
     last: Option<Note>,
 }
@@ -59,6 +65,17 @@ impl Device {
             State::Unusable(_) => watchdog::Device::Unusable,
             State::Armed(_) if is_heeded => watchdog::Device::Armed,
             State::Armed(_) | State::Resting(_) => watchdog::Device::Open,
+        }
+    }
+
+    /// What is `known` is not repeated to the node, whose next order may not have gone out yet.
+    fn take_in(&mut self, news: Option<State>, known: watchdog::Device, node: &mut Node) {
+        if let Some(state) = news.filter(|state| *state != self.state) {
+            let before = std::mem::replace(&mut self.state, state);
+            self.tell_state(&before, node);
+        }
+        if self.condition() != known {
+            node.handle(Input::Watchdog(self.condition()));
         }
     }
 
@@ -94,7 +111,9 @@ impl Watchdog {
         let last = Note::load(&plan.note);
         let keeper = Some(keeper);
         let (state, is_claimed, is_needed) = (State::Opening, false, false);
-        Self { device: Some(Device { keeper, state, is_claimed, is_needed, last }) }
+        Self {
+            device: Some(Device { keeper, state, is_claimed, is_needed, silent_looks: 0, last }),
+        }
     }
 
     /// Returns the way to the feeder, which is readable when there is news.
@@ -113,20 +132,28 @@ impl Watchdog {
     /// Notes what the feeder says of the device.
     pub(crate) fn handle_readable(&mut self, node: &mut Node) {
         let Some(device) = &mut self.device else { return };
-        let mut news = None;
+        let (known, mut news) = (device.condition(), None);
         while let Some(state) = device.keeper.as_mut().and_then(Keeper::poll_state) {
-            news = Some(state);
+            (news, device.silent_looks) = (Some(state), 0);
         }
         if device.keeper.as_ref().is_some_and(Keeper::is_gone) {
             // A closed descriptor is not in the epoll set any more.
             device.keeper = None;
             news = Some(State::Unusable("the process that feeds it is dead".to_owned()));
         }
-        if let Some(state) = news.filter(|state| *state != device.state) {
-            let before = std::mem::replace(&mut device.state, state);
-            device.tell_state(&before, node);
+        device.take_in(news, known, node);
+    }
+
+    /// Counts on the device no more if its feeder has fallen silent.
+    pub(crate) fn look(&mut self, node: &mut Node) {
+        self.repeat_order();
+        let is_fed = |device: &&mut Device| device.is_claimed && device.keeper.is_some();
+        let Some(device) = self.device.as_mut().filter(is_fed) else { return };
+        device.silent_looks = device.silent_looks.saturating_add(1);
+        if device.silent_looks == SILENT_LOOKS {
+            let why = "the process that feeds it does not answer".to_owned();
+            device.take_in(Some(State::Unusable(why)), device.condition(), node);
         }
-        node.handle(Input::Watchdog(device.condition()));
     }
 
     /// Has the feeder open the device if a group of node `me` needs it in these `settings`, and
@@ -156,7 +183,7 @@ impl Watchdog {
     }
 
     /// Says whether the device is to be armed, if the feeder does not know.
-    pub(crate) fn repeat_order(&mut self) {
+    fn repeat_order(&mut self) {
         if let Some(Device { keeper: Some(keeper), is_claimed: true, is_needed, .. }) =
             &mut self.device
         {

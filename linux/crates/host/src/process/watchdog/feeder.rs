@@ -176,7 +176,7 @@ impl Keeper {
         self.orders.0 == self.orders.1
     }
 
-    /// Returns how the device is if that is news; ask until there is none when readable.
+    /// Returns how the device is if the feeder has said so. When readable, ask until it has not.
     pub fn poll_state(&mut self) -> Option<State> {
         let mut buffer = [0; STATE_LEN_MAX];
         loop {

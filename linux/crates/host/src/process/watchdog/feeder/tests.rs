@@ -105,6 +105,14 @@ fn it_rests_until_it_is_armed_and_is_fed_then() {
 }
 
 #[test]
+fn a_device_that_goes_away_while_it_rests_is_unusable() {
+    let mut stage = Stage::new(Kind::obedient(), 5);
+    stage.await_state("one at rest", |state| matches!(state, State::Resting(_)));
+    stage.device = Watchdog::start(&stage.folder.path.join("other"), Kind::obedient()).unwrap();
+    stage.await_state("an unusable one", |state| matches!(state, State::Unusable(_)));
+}
+
+#[test]
 fn when_the_time_is_over_it_bites_and_the_reason_is_known_before() {
     for (is_stopping, why) in [
         (true, "web did not stop in time"),

@@ -37,6 +37,8 @@ pub(super) struct Work {
     open_at: Instant,
     fault: Option<String>,
     told: Option<(u32, State)>,
+    /// When that is told again, as a sign of life.
+    repeat_at: Instant,
 }
 
 impl Work {
@@ -58,6 +60,7 @@ impl Work {
             open_at: now,
             fault: None,
             told: None,
+            repeat_at: now,
         })
     }
 
@@ -120,6 +123,10 @@ impl Work {
             let switched = if switch == Switch::Arm { device.arm() } else { device.rest() };
             switched.map(|()| self.decisions.handle_switched(switch))
         });
+        // A device that rests is not fed, so only a question shows that its driver is still there.
+        let is_resting = !self.decisions.is_counting();
+        let result =
+            result.and_then(|()| if is_resting { device.info().map(drop) } else { Ok(()) });
         if let Err(errno) = result.and_then(|()| self.feed()) {
             self.fault = Some(format!("the driver refuses: {}", errno.desc().to_lowercase()));
         } else {
@@ -269,11 +276,12 @@ impl Work {
         }
     }
 
-    /// Tells the daemon how the device is if it does not know.
+    /// Tells the daemon how the device is if it does not know, and else now and then.
     fn tell(&mut self) {
         let Some(socket) = &self.socket else { return };
         let news = (self.decisions.orders(), self.state());
-        if self.told.as_ref() == Some(&news) {
+        let now = clock::now();
+        if self.told.as_ref() == Some(&news) && now < self.repeat_at {
             return;
         }
         let mut buffer = [0; STATE_LEN_MAX];
@@ -283,6 +291,7 @@ impl Work {
             && send(socket.as_raw_fd(), bytes, flags).is_ok()
         {
             self.told = Some(news);
+            self.repeat_at = now + Duration::from_millis(IDLE_MS);
         }
     }
 
