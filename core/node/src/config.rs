@@ -290,6 +290,8 @@ pub struct ReplicaConfig {
     pub lag_limit: Duration,
     /// Whether its agent has the operations `checkpoint` and `discard`.
     pub(crate) has_upkeep: bool,
+    /// After how long the executor ends a command that measures lag, if that is known.
+    pub(crate) answer_limit: Option<Duration>,
 }
 
 impl ReplicaConfig {
@@ -297,6 +299,12 @@ impl ReplicaConfig {
     #[cfg(feature = "__internal")]
     pub const fn set_upkeep(&mut self, has_upkeep: bool) {
         self.has_upkeep = has_upkeep;
+    }
+
+    /// Sets after how long the executor ends a command that measures lag.
+    #[cfg(feature = "__internal")]
+    pub const fn set_answer_limit(&mut self, limit: Duration) {
+        self.answer_limit = Some(limit);
     }
 
     /// Returns whether scores choose among current replicas. Synchronous ones are equally good.

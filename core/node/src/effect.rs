@@ -335,6 +335,9 @@ pub enum News {
     FenceCancelled(Attempt),
     /// A server was switched on again by this one of its devices.
     SwitchedOn(NodeId, u8),
+    /// An asynchronous primary is demoted, because nothing measures the lag of its replicas.
+    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    Unwatched(GroupId),
 }
 
 /// The effects that wait to be carried out, and the jobs that have not ended.

@@ -7,7 +7,7 @@
 //!
 //! A synchronous primary acknowledges nothing until the floor is saved. An asynchronous one cannot
 //! wait, so it is demoted if that takes too long: until then, the replica that it has left behind
-//! can still be promoted.
+//! can still be promoted. So it is if the executor runs no command, since lag is then unknown.
 //!
 //! A remote replica is never taken in. So it has no stamp, and only a person promotes it.
 
@@ -116,6 +116,8 @@ pub(crate) struct Primary {
     /// When a monitor began that found it promoted, and when the next one may.
     well: (Option<Instant>, Instant),
     running: Option<(Question, Instant)>,
+    /// Since when it has questions, none of which the executor has answered.
+    asking_since: Option<Instant>,
     /// Whether the group's monitor should look at it now.
     pub(crate) is_doubted: bool,
     /// Since when some living voter lacks the floor.
@@ -141,6 +143,7 @@ impl Primary {
             is_blind: None,
             well: (None, now),
             running: None,
+            asking_since: None,
             is_doubted: false,
             unspread: None,
             unconfirmed: None,
@@ -203,6 +206,17 @@ impl Primary {
             _ => false,
         };
         (is_due && !core::mem::replace(&mut self.mark.2, true)).then_some(self.mark.0)
+    }
+
+    /// Returns whether asynchronous replicas count as current, although even the end of a command
+    /// that hangs is `lag_limit` late.
+    pub(crate) fn is_unwatched(&self, config: &ReplicaConfig, now: Instant) -> bool {
+        let asking = self.asking_since.zip(config.answer_limit);
+        !config.is_synchronous
+            && self.phase == Phase::Serving
+            && self.members().next().is_some()
+            && asking
+                .is_some_and(|(since, limit)| now.has_reached(since + limit + config.lag_limit))
     }
 
     /// Returns whether further writes could be lost beyond the bound of asynchronous replicas.
@@ -308,6 +322,7 @@ impl Primary {
     pub(crate) fn poll_task(&mut self, around: &Surroundings<'_>) -> Option<(Task, NodeSet)> {
         let (question, servers) = self.next(around)?;
         self.running = Some((question, around.now));
+        self.asking_since.get_or_insert(around.now);
         let task = match question {
             Question::WaitFor(_) => Task::WaitFor,
             Question::CaughtUp(_) => Task::CaughtUp,
@@ -349,6 +364,7 @@ impl Primary {
     /// Takes in how the task has ended.
     pub(crate) fn handle_ended(&mut self, outcome: Outcome, config: &ReplicaConfig, now: Instant) {
         let Some((question, began)) = self.running.take() else { return };
+        self.asking_since.take_if(|_| outcome != Outcome::Refused);
         let score = if let Outcome::Score(score) = outcome { Some(score) } else { None };
         match question {
             Question::WaitFor(servers) if outcome == Outcome::Good => {

@@ -10,9 +10,10 @@ use lifesign_core::node::NodeSet;
 use lifesign_node::Refusal;
 use lifesign_node::alert::Alert;
 use lifesign_node::succession::Bar;
-use lifesign_tests::world::Replication;
+use lifesign_tests::fault::{Fault, Helper};
 use lifesign_tests::world::cluster::{Cluster, DONGLE, SECOND_WITNESS, WITNESS, accidents};
 use lifesign_tests::world::cluster::{Style, files::LAG_LIMIT};
+use lifesign_tests::world::{Replication, World};
 
 use crate::changes::{
     FIRST_LEFT, GROUP_LEFT, ONE, THREE, TWO_AND_DONGLE, TWO_AND_WITNESS, WITNESS_MOVED, reload_all,
@@ -306,6 +307,24 @@ fn an_asynchronous_replica_that_lags_is_left_behind() {
         live(world, LONG);
         world.restart(0, FOR_EVER);
         expect(world, None);
+    }
+}
+
+#[test]
+fn an_asynchronous_primary_does_not_go_on_while_nothing_measures_lag() {
+    for mode in [Replication::Asynchronous, Replication::Scored] {
+        let world = &mut pair(mode);
+        let stall = Fault::StallHelper { host: 0, helper: Helper::Executor, span: 3_600_000_000 };
+        World::apply(world, &stall);
+        world.database(1).is_stalled = true;
+        live(world, LONG);
+        world.restart(0, FOR_EVER);
+        world.database(1).is_stalled = false;
+        // The oracle counts what a successor lacks.
+        live(world, LONG);
+        world.repair(0);
+        live(world, LONG);
+        assert_eq!(world.answering(0).len(), 1, "{}", world.told());
     }
 }
 

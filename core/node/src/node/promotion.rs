@@ -131,12 +131,19 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    /// Gives a group up whose primary is [overdue](Primary::is_overdue).
+    /// Gives a group up whose primary is [overdue](Primary::is_overdue) or
+    /// [unwatched](Primary::is_unwatched).
     pub(super) fn bound_loss(&mut self, id: GroupId) {
-        let both = self.primary(id).zip(self.replica(id));
-        let is_overdue = both.is_some_and(|(it, (_, config))| it.is_overdue(&config, self.now));
-        if is_overdue && self.give_up(id) {
-            self.out.tell(News::FloorOverdue(id));
+        let Some((primary, (_, config))) = self.primary(id).zip(self.replica(id)) else { return };
+        let news = if primary.is_overdue(&config, self.now) {
+            News::FloorOverdue(id)
+        } else if primary.is_unwatched(&config, self.now) {
+            News::Unwatched(id)
+        } else {
+            return;
+        };
+        if self.give_up(id) {
+            self.out.tell(news);
         }
     }
 

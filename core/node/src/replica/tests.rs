@@ -20,6 +20,7 @@ const PLAIN: ReplicaConfig = ReplicaConfig {
     probe: INTERVAL,
     lag_limit: INTERVAL,
     has_upkeep: false,
+    answer_limit: None,
 };
 const SCORED: ReplicaConfig = ReplicaConfig { has_score: true, ..PLAIN };
 const IDLE: Situation<'_> = Situation {

@@ -135,6 +135,7 @@ fn replica(group: &Group, note_interval: Duration) -> Option<ReplicaConfig> {
     config.is_synchronous = replica.wait_for.is_some();
     config.floor = group.has_data().then(|| floor_name(&group.name, &service.name));
     config.set_upkeep(service.database().is_some_and(|(agent, _)| agent.has_upkeep()));
+    config.set_answer_limit(service.monitor_limit);
     config.least_score = replica.min_score;
     let probe = replica.lag_limit.scaled(1, 5).clamp(LONGEST_PROBE.scaled(1, 10), LONGEST_PROBE);
     (config.monitor_interval, config.probe) = (service.monitor_interval, probe.max(note_interval));

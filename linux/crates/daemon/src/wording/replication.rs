@@ -174,6 +174,10 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
              disks of nodes and witness",
             service(id)
         ),
+        News::Unwatched(id) => format!(
+            "demotes {}: the lag of its replicas is unknown, because the executor runs no command",
+            service(id)
+        ),
         _ => return None,
     })
 }
