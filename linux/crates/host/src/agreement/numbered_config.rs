@@ -12,7 +12,7 @@ use lifesign_node::reload::File;
 
 use super::Loaded;
 use crate::config::change::{moves, needs_stop};
-use crate::config::digest_extension::Mark;
+use crate::config::digest_extension::{Mark, Parts};
 use crate::config::numbers::{Numbered, Numbers};
 use crate::config::witness_names::WitnessName;
 use crate::config::{Config, Group};
@@ -64,7 +64,7 @@ impl Known {
             // Made anew, so that the digest is another one if the mark does not fit the text.
             Some(given) => {
                 let settings = given.applied_to(&file.settings);
-                let mut mark = Mark::of(&settings).with_keys(given.has_keys(), &settings);
+                let mut mark = Mark::of(&settings).with_parts(given.parts(), &settings);
                 mark.gone = given.gone;
                 (settings, numbers.with_mark(&mark))
             }
@@ -124,8 +124,10 @@ impl Known {
         let (own, mark) = (&self.numbered.numbers, mark_of(file, Some(self))?);
         let numbers = own.clone().with_node(me).after(&Numbers::of(&file.settings));
         let numbers = numbers.map_err(Unfit::NoRoom)?;
-        let has_keys = self.has_keys() || moves::has_other_keys(&self.agreed, &file.settings);
-        let mark = mark.with_keys(has_keys, &file.settings);
+        let mut parts = self.parts();
+        parts.has_keys |= moves::has_other_keys(&self.agreed, &file.settings);
+        parts.has_replication |= moves::has_other_replication(&self.agreed, &file.settings);
+        let mark = mark.with_parts(parts, &file.settings);
         let is_marked =
             own.mark.is_some() || !file.names.is_empty() || mark != Mark::of(&self.agreed);
         Ok(Self::new(file, if is_marked { numbers.with_mark(&mark) } else { numbers }, me))
@@ -148,11 +150,11 @@ impl Known {
 
     /// Returns the digest of the file alone, whatever numbers its members get.
     pub fn plain(&self) -> u32 {
-        Mark::of(&self.agreed).with_keys(self.has_keys(), &self.agreed).digest(self.numbered.plain)
+        Mark::of(&self.agreed).with_parts(self.parts(), &self.agreed).digest(self.numbered.plain)
     }
 
-    fn has_keys(&self) -> bool {
-        self.numbered.numbers.mark.as_ref().is_some_and(Mark::has_keys)
+    fn parts(&self) -> Parts {
+        self.numbered.numbers.mark.as_ref().map(Mark::parts).unwrap_or_default()
     }
 
     pub fn text(&self) -> Text {

@@ -234,3 +234,38 @@ fn a_service_of_every_node_leaves_a_removed_group_only_with_the_agreement() {
     let owners = running.groups.iter().filter(|group| !group.everywhere.is_empty());
     assert_eq!(owners.map(|group| &group.name).collect::<Vec<_>>(), ["g1"]);
 }
+
+#[test]
+fn a_service_loses_its_floor_or_its_wait_only_when_the_nodes_agree() {
+    let with = |keys: &[&str]| {
+        let commands: String =
+            keys.iter().map(|key| format!("{key} = ['/db', '{key}']\n")).collect();
+        format!(
+            "version = 1\ncluster = 'c'\nkey_file = '/k'\n[[node]]\nname = 'alpha'\n[[node]]\n\
+             name = 'beta'\n[[link]]\nname = 'lan'\ninterface = 'eth0'\n\
+             members = {{ alpha = '10.0.0.1', beta = '10.0.0.2' }}\n[[group]]\nname = 'db'\n\
+             guard = 'stop'\naddresses = ['10.0.0.9/24']\n[[group.service]]\nname = 'db'\n\
+             promotable = {}\n{commands}",
+            keys.contains(&"promote")
+        )
+    };
+    let keys = ["start", "stop", "monitor", "promote", "demote", "follow", "score", "copy"];
+    let synchronous = [&keys[..], &["caught_up", "wait_for"]].concat();
+    let files = [with(&keys[..3]), with(&keys), with(&synchronous)];
+    let protection = |settings: &Config| {
+        let replicated = settings.groups[0].replicated();
+        replicated.map_or(0, |replicated| 1 + usize::from(replicated.is_synchronous))
+    };
+    for (old, active) in files.iter().enumerate() {
+        for (new, file) in files.iter().enumerate() {
+            let outset = start(file, memory(active, &[active]));
+            assert_eq!(protection(&outset.running()), old.max(new), "from {old} to {new}");
+            assert_eq!(outset.read.is_some(), old != new, "from {old} to {new}");
+        }
+    }
+    let me = (ALPHA, "alpha");
+    let agreed = known(&files[2]).followed_by(&loaded(&files[0]), me).unwrap();
+    let is_active =
+        |file| agreed.followed_by(&loaded(file), me).unwrap().digest() == agreed.digest();
+    assert_eq!(files.each_ref().map(|file| is_active(file)), [true, false, false]);
+}

@@ -1,5 +1,6 @@
 //! What the servers agree on besides [`Config::agreement`]: which machine each witness is, which
-//! group each service belongs to, who was declared gone, and the keys of storage fences.
+//! group each service belongs to, who was declared gone, the keys of storage fences, and how
+//! services are replicated.
 //!
 //! Earlier releases compute a digest without these, and must get the same one. So settings have a
 //! mark only from the first change that touches them. It stands among their
@@ -13,6 +14,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
 use super::model::fence::storage_keys;
+use super::model::group::Replicated;
 use super::safety::first_word;
 use super::{Config, Group, LinkKind, Node};
 
@@ -29,6 +31,16 @@ pub struct Mark {
     /// have marks without it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     keys: Option<u32>,
+    /// Likewise a digest of which services have a floor, and which of those are synchronous.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    replication: Option<u32>,
+}
+
+/// Which of its optional parts a mark has.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Parts {
+    pub has_keys: bool,
+    pub has_replication: bool,
 }
 
 impl Mark {
@@ -39,20 +51,18 @@ impl Mark {
             .flat_map(|(name, udp)| udp.witnesses().map(|(id, ip)| (name.clone(), id, ip)))
             .collect();
         witnesses.sort_unstable();
-        Self { witnesses, services: services(settings, |_| true), gone: Vec::new(), keys: None }
+        let services = services(settings, |_| true);
+        Self { witnesses, services, gone: Vec::new(), keys: None, replication: None }
     }
 
-    /// Returns this mark with the keys of the storage fences in `settings`, if they `are_agreed`.
-    pub fn with_keys(self, are_agreed: bool, settings: &Config) -> Self {
-        let line = |node: &Node| format!("{} {}\n", node.name, storage_keys(&node.fence).join(" "));
-        let fenced = settings.nodes.iter().filter(|node| !storage_keys(&node.fence).is_empty());
-        let mut lines: Vec<String> = fenced.map(line).collect();
-        lines.sort_unstable();
-        Self { keys: are_agreed.then(|| first_word(&lines.concat())), ..self }
+    /// Returns this mark with these `parts`, as `settings` have them.
+    pub fn with_parts(self, parts: Parts, settings: &Config) -> Self {
+        let keys = parts.has_keys.then(|| keys(settings));
+        Self { keys, replication: parts.has_replication.then(|| replication(settings)), ..self }
     }
 
-    pub const fn has_keys(&self) -> bool {
-        self.keys.is_some()
+    pub const fn parts(&self) -> Parts {
+        Parts { has_keys: self.keys.is_some(), has_replication: self.replication.is_some() }
     }
 
     /// Returns the address of a witness on the link called `link`.
@@ -121,9 +131,29 @@ impl Config {
 
 fn services(settings: &Config, counts: impl Fn(&Group) -> bool) -> u32 {
     let groups = settings.groups().map(|(_, group)| group).filter(|group| counts(group));
-    let mut names: Vec<String> = groups
-        .flat_map(|group| group.services.iter().map(|it| format!("{} {}\n", group.name, it.name)))
-        .collect();
-    names.sort_unstable();
-    first_word(&names.concat())
+    digest_of(
+        groups.flat_map(|group| {
+            group.services.iter().map(|it| format!("{} {}\n", group.name, it.name))
+        }),
+    )
+}
+
+fn keys(settings: &Config) -> u32 {
+    let line = |node: &Node| format!("{} {}\n", node.name, storage_keys(&node.fence).join(" "));
+    let fenced = settings.nodes.iter().filter(|node| !storage_keys(&node.fence).is_empty());
+    digest_of(fenced.map(line))
+}
+
+fn replication(settings: &Config) -> u32 {
+    digest_of(settings.groups().filter_map(|(_, group)| {
+        let Replicated { service, is_synchronous } = group.replicated()?;
+        Some(format!("{} {service} {is_synchronous}\n", group.name))
+    }))
+}
+
+/// The order of the lines does not count.
+fn digest_of(lines: impl Iterator<Item = String>) -> u32 {
+    let mut lines: Vec<String> = lines.collect();
+    lines.sort_unstable();
+    first_word(&lines.concat())
 }

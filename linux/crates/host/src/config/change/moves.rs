@@ -64,6 +64,23 @@ pub fn has_other_keys(in_force: &Config, next: &Config) -> bool {
     in_force.nodes.iter().any(|old| next.nodes.iter().any(|new| differs(old, new)))
 }
 
+/// Returns whether a service keeps its name in `next`, and gets or loses its floor or `wait_for`.
+/// A node with the other file would serve stale data, or acknowledge what no replica has.
+pub fn has_other_replication(in_force: &Config, next: &Config) -> bool {
+    let differs = |old: &Group, new: &Group| {
+        old.name == new.name && (protects_less(new, old) || protects_less(old, new))
+    };
+    in_force.groups.iter().any(|old| next.groups.iter().any(|new| differs(old, new)))
+}
+
+/// Returns whether `group` has the replicated service of `other` without its floor or `wait_for`.
+fn protects_less(group: &Group, other: &Group) -> bool {
+    let Some(theirs) = other.replicated() else { return false };
+    let own = group.replicated().filter(|own| own.service == theirs.service);
+    group.services.iter().any(|service| service.name == theirs.service)
+        && own.is_none_or(|own| theirs.is_synchronous && !own.is_synchronous)
+}
+
 /// Returns the groups that have to be down on the way to `next`: one that loses a service and has
 /// or gets a guard, both ends of a service's move, one whose service loses `everywhere`, and one
 /// with other disks or other keys for them.
@@ -186,11 +203,16 @@ pub fn without_moves(file: &Config, agreed: &Config) -> (Config, Vec<String>) {
     }
     let others = [only_in(file, agreed), only_in(agreed, file)].concat();
     for (group, old) in settings.groups.iter_mut().zip(&agreed.groups) {
-        if group.name == old.name && others.iter().any(|(other, _)| other.name == old.name) {
+        // More protection need not wait. The text that 0.3.0 has stored may be older than its file.
+        let is_weaker = protects_less(group, old);
+        let has_others = others.iter().any(|(other, _)| other.name == old.name);
+        if group.name == old.name && (has_others || is_weaker) {
             let newer = |it: &Service| {
-                let new =
-                    find(file, old, it).filter(|new| new.replica.is_some() == it.replica.is_some());
-                new.unwrap_or(it).clone()
+                let is_alike = |new: &&Service| match (&it.replica, &new.replica) {
+                    (Some(_), Some(_)) => !is_weaker,
+                    (before, after) => before.is_none() && after.is_none(),
+                };
+                find(file, old, it).filter(is_alike).unwrap_or(it).clone()
             };
             group.services = old.services.iter().map(newer).collect();
             differing.push(format!("group {}: services", group.name));

@@ -72,6 +72,13 @@ pub struct Group {
     pub remote: NodeSet,
 }
 
+/// A service with a floor.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Replicated<'g> {
+    pub(crate) service: &'g str,
+    pub(crate) is_synchronous: bool,
+}
+
 impl Group {
     /// Returns what stands at the number of a group that there is not: nobody may hold it.
     pub fn vacant(promise: Duration) -> Self {
@@ -135,6 +142,13 @@ impl Group {
     /// addresses never do.
     pub fn early_services(&self) -> usize {
         self.services.iter().take_while(|it| self.addresses_last && !it.leads_clients()).count()
+    }
+
+    /// Returns its service that has a floor, if it has one.
+    pub(crate) fn replicated(&self) -> Option<Replicated<'_>> {
+        let service = self.promotable().filter(|_| self.has_data())?;
+        let is_synchronous = service.replica.as_ref()?.wait_for.is_some();
+        Some(Replicated { service: &service.name, is_synchronous })
     }
 
     /// Returns whether a stale replica must not be promoted. A firewall whose table of connections
