@@ -372,4 +372,22 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "!self.settings.absent.contains(*id) || true",
         }],
     ),
+    caught(
+        "replication-by-one-file",
+        "The nodes agree on which services have a floor, and which wait for replicas.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/numbered_config.rs",
+            find: "parts.has_replication |=",
+            replace: "parts.has_replication &=",
+        }],
+    ),
+    caught(
+        "floor-lost-before-the-agreement",
+        "A service keeps its floor until the nodes have agreed that it has none.",
+        &[Change {
+            file: "linux/crates/host/src/config/change/moves.rs",
+            find: "is_weaker = protects_less(group, old);",
+            replace: "is_weaker = protects_less(group, old) && false;",
+        }],
+    ),
 ];

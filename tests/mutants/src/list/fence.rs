@@ -244,4 +244,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "if !may_fence {",
         }],
     ),
+    caught(
+        "old-plan-with-new-devices",
+        "A fencing begins again when the devices of its node have changed.",
+        &[Change {
+            file: "core/node/src/fencing.rs",
+            find: "changed.insert(server);",
+            replace: "changed.remove(server);",
+        }],
+    ),
 ];

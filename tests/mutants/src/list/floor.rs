@@ -287,4 +287,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "(!self.knows_later_promotion(id, primary.mark) || true)",
         }],
     ),
+    caught(
+        "unwatched-primary-goes-on",
+        "An asynchronous primary does not serve while nothing measures lag.",
+        &[Change {
+            file: "core/node/src/node/promotion.rs",
+            find: "primary.is_unwatched(&config, self.now)",
+            replace: "primary.is_unwatched(&config, self.now) && false",
+        }],
+    ),
 ];

@@ -416,4 +416,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "(false && proved",
         }],
     ),
+    caught(
+        "dead-executor-keeps-a-claim",
+        "A daemon that cannot run a fence agent makes way for one that can.",
+        &[Change {
+            file: "core/node/src/node/executor_loss.rs",
+            find: "|| self.needs_to_fence()",
+            replace: "|| self.needs_to_fence() && false",
+        }],
+    ),
 ];

@@ -684,8 +684,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A daemon does not wait for a start that nobody will report.",
         &[Change {
             file: "core/node/src/node/executor_loss.rs",
-            find: "any(is_starting) && !must_stay",
-            replace: "any(is_starting) && !must_stay && false",
+            find: "any(is_starting) ||",
+            replace: "any(is_starting) && false ||",
         }],
     ),
     caught(

@@ -84,4 +84,22 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "if counts < 1 {",
         }],
     ),
+    caught(
+        "silent-feeder-is-trusted",
+        "A watchdog whose feeder says nothing cannot be armed.",
+        &[Change {
+            file: "linux/crates/daemon/src/companions/watchdog.rs",
+            find: "device.silent_looks == SILENT_LOOKS",
+            replace: "device.silent_looks == SILENT_LOOKS && false",
+        }],
+    ),
+    caught(
+        "resting-device-is-not-asked",
+        "A watchdog that has gone away while it rested cannot be armed.",
+        &[Change {
+            file: "linux/crates/host/src/process/watchdog/feeder/work.rs",
+            find: "is_resting = !self.decisions.is_counting();",
+            replace: "is_resting = false;",
+        }],
+    ),
 ];
