@@ -8,6 +8,7 @@ use lifesign::lab::client::Client;
 use lifesign_test_runner::TWO_HOLDERS;
 use serde_json::Value;
 
+use super::database::Servers;
 use super::scenery::{DISK, GROUPS, address_of, services_of};
 use super::stage::{Outcome, Stage};
 use super::view::State;
@@ -210,7 +211,12 @@ impl Stage {
             }
         }
         let alerts = status["alerts"].as_array().into_iter().flatten();
-        let mut alerts = alerts.filter(|alert| !self.storm.has_been || alert["kind"] != "flapping");
+        // These stand for a minute. What a restarted Redis has lost is judged by its rows.
+        let is_aftermath = |alert: &Value| {
+            alert["kind"] == "flapping"
+                || alert["kind"] == "loss-accepted" && matches!(self.trial, Servers::Redis { .. })
+        };
+        let mut alerts = alerts.filter(|alert| !self.storm.has_been || !is_aftermath(alert));
         if self.view().is_whole() && alerts.next().is_some() {
             complaints.push(format!("{name} has alerts: {}", status["alerts"]));
         }
