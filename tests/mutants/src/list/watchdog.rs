@@ -88,9 +88,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "silent-feeder-is-trusted",
         "A watchdog whose feeder says nothing cannot be armed.",
         &[Change {
-            file: "linux/crates/daemon/src/companions/watchdog.rs",
-            find: "device.silent_looks == SILENT_LOOKS",
-            replace: "device.silent_looks == SILENT_LOOKS && false",
+            file: "linux/crates/host/src/process/watchdog/feeder/decisions.rs",
+            find: "self.looks == Self::LOOKS",
+            replace: "self.looks == Self::LOOKS && false",
         }],
     ),
     caught(

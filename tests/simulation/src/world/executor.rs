@@ -11,6 +11,7 @@ use lifesign_node::effect::Job;
 use lifesign_node::input::Input;
 
 use super::World;
+use super::feeder::Word;
 use super::machine::What;
 use super::programs::Exit;
 use crate::fault::Helper;
@@ -40,11 +41,8 @@ pub(super) enum Reply {
     },
     Recorded(GroupId),
     RecordedInstance(InstanceId),
-    /// The feeder has carried out so many orders.
-    Watchdog {
-        orders: u32,
-        is_counting: bool,
-    },
+    /// What the feeder says, or nothing if the daemon looks in vain.
+    Feeder(Option<Word>),
     Input(Input),
 }
 

@@ -4,7 +4,9 @@ use lifesign_core::time::Instant;
 use lifesign_host::config::Config;
 use lifesign_host::process::watchdog::Limit;
 use lifesign_host::process::watchdog::feeder::Plan;
-use lifesign_host::process::watchdog::feeder::decisions::{self, Decisions, Switch, Verdict};
+use lifesign_host::process::watchdog::feeder::decisions::{
+    self, Decisions, Silence, Switch, Verdict,
+};
 use lifesign_node::input::Input;
 use lifesign_node::watchdog::{self, Device};
 
@@ -12,6 +14,9 @@ use super::executor::{Client, Reply};
 use super::server::Process;
 use super::{Micros, Setup, World};
 use crate::fault::Helper;
+
+/// How often a daemon looks whether its feeder has spoken.
+const LOOK: Micros = 1_000_000;
 
 #[derive(Clone, Debug)]
 pub(super) struct Feeder {
@@ -23,6 +28,18 @@ pub(super) struct Feeder {
     orders: Vec<bool>,
     verdict: Option<Verdict>,
     stage: Stage,
+    /// When the daemon looks next, if it has stalled. Its other signs of life are not played.
+    next_look: Option<Micros>,
+}
+
+/// What a feeder tells its daemon.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Word {
+    /// How many it has carried out.
+    orders: u32,
+    is_counting: bool,
+    /// Whether it has had orders since its last word.
+    is_new: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +57,7 @@ enum Stage {
 pub(super) struct Keeper {
     is_armed: Option<bool>,
     orders: u32,
+    silence: Silence,
 }
 
 impl Feeder {
@@ -52,6 +70,7 @@ impl Feeder {
             orders: Vec::new(),
             verdict: None,
             stage: Stage::Unasked,
+            next_look: None,
         }
     }
 
@@ -61,9 +80,15 @@ impl Feeder {
 }
 
 impl Keeper {
-    /// Returns how the device is for the node, once the feeder has carried out so many `orders`.
-    pub(super) const fn device(self, orders: u32, is_counting: bool) -> Device {
-        if is_counting && orders == self.orders { Device::Armed } else { Device::Open }
+    /// Returns how the device is after a word, or after a look without one, if that is news.
+    pub(super) fn take_in(&mut self, word: Option<Word>) -> Option<Device> {
+        let Some(word) = word else {
+            let hangs = self.is_armed.is_some() && self.silence.handle_look();
+            return hangs.then_some(Device::Unusable);
+        };
+        let is_armed = word.is_counting && word.orders == self.orders;
+        let device = if is_armed { Device::Armed } else { Device::Open };
+        (self.silence.handle_word() || word.is_new).then_some(device)
     }
 }
 
@@ -97,7 +122,7 @@ impl World {
         let host = self.hosts.at(place);
         if let Some(feeder) = host.feeder.as_mut().filter(|_| keeper.is_armed != Some(is_armed)) {
             feeder.orders.push(is_armed);
-            *keeper = Keeper { is_armed: Some(is_armed), orders: keeper.orders + 1 };
+            (keeper.is_armed, keeper.orders) = (Some(is_armed), keeper.orders + 1);
             host.wake_machine(self.now);
         }
     }
@@ -126,8 +151,10 @@ impl World {
     pub(super) fn run_feeder(&mut self, place: usize) {
         let now = self.now;
         let host = self.hosts.at(place);
-        let is_stalled = host.is_stalled(Helper::Feeder, now);
-        let Some(mut feeder) = host.feeder.take_if(|_| !is_stalled) else { return };
+        if host.is_stalled(Helper::Feeder, now) {
+            return self.miss_feeder(place);
+        }
+        let Some(mut feeder) = host.feeder.take() else { return };
         let is_alone = !host.has_daemon() && host.supervisor.is_none();
         let unsupervised = || is_alone.then(|| decisions::unsupervised(feeder.limit, &feeder.plan));
         let verdict = feeder.verdict.clone().or_else(unsupervised);
@@ -140,6 +167,9 @@ impl World {
             }
             (Stage::Open(_), Some(_)) => return self.disarm(place),
             (Stage::Open(due), None) if due <= now => self.tend_device(place, &mut feeder),
+            (Stage::Open(_), None) if feeder.next_look.is_some() => {
+                self.tend_device(place, &mut feeder);
+            }
             _ if !feeder.orders.is_empty() => self.tend_device(place, &mut feeder),
             _ => {}
         }
@@ -147,7 +177,23 @@ impl World {
         if let Stage::Open(due) | Stage::Leaving(due) = feeder.stage {
             host.wake_machine(due);
         }
-        host.feeder = Some(feeder);
+        host.feeder = Some(Feeder { next_look: None, ..feeder });
+    }
+
+    /// Has the daemon look in vain for a word of its stalled feeder, when that is due.
+    fn miss_feeder(&mut self, place: usize) {
+        let now = self.now;
+        let host = self.hosts.at(place);
+        let Some(feeder) = &mut host.feeder else { return };
+        let is_due = feeder.next_look.is_some_and(|due| due <= now);
+        let next = feeder.next_look.filter(|_| !is_due).unwrap_or(now + LOOK);
+        feeder.next_look = Some(next);
+        host.wake_machine(next);
+        // A daemon that has stood still looks only once.
+        let is_look = |reply: &Reply| matches!(reply, Reply::Feeder(None));
+        if is_due && !host.replies[Client::Daemon as usize].iter().any(is_look) {
+            self.reply(place, Client::Daemon, Reply::Feeder(None));
+        }
     }
 
     fn tend_device(&mut self, place: usize, feeder: &mut Feeder) {
@@ -171,8 +217,9 @@ impl World {
         }
         let period = clock.lasts(decisions::period(feeder.plan.timeout).as_micros());
         feeder.stage = Stage::Open(if is_counting { self.now + period } else { Micros::MAX });
-        if has_orders {
-            self.reply(place, Client::Daemon, Reply::Watchdog { orders, is_counting });
+        if has_orders || feeder.next_look.is_some() {
+            let word = Word { orders, is_counting, is_new: has_orders };
+            self.reply(place, Client::Daemon, Reply::Feeder(Some(word)));
         }
     }
 

@@ -130,9 +130,10 @@ impl World {
                 Reply::RecordedInstance(id) => {
                     process.everywhere.started.handle_saved(id, None, now);
                 }
-                Reply::Watchdog { orders, is_counting } => {
-                    let device = process.keeper.device(orders, is_counting);
-                    process.node.handle(Input::Watchdog(device), now);
+                Reply::Feeder(word) => {
+                    if let Some(device) = process.keeper.take_in(word) {
+                        process.node.handle(Input::Watchdog(device), now);
+                    }
                 }
                 Reply::Input(input) => process.node.handle(input, now),
             }

@@ -11,7 +11,7 @@ use lifesign_node::outlook::Outlook;
 use lifesign_node::rehearsal::condition::{Cause, Condition, Kind, State};
 use lifesign_node::rehearsal::schedule::{self, Outcome, Test};
 use lifesign_node::verdict::Verdict;
-use lifesign_tests::fault::{Fault, Keys, Manner, Order};
+use lifesign_tests::fault::{Fault, Helper, Keys, Manner, Order};
 use lifesign_tests::random::Random;
 use lifesign_tests::story::{MS, expect_holder, group, safe};
 use lifesign_tests::world::{Mishap, Setup, TEST_TIMEOUT, Wiring, World};
@@ -104,6 +104,18 @@ fn good_is_true_after_any_mishaps_and_returns_when_they_are_undone() {
         expect_all(&world, is_good);
     }
     assert!((10..60).contains(&goods), "{goods} clusters stayed GOOD");
+}
+
+#[test]
+fn a_standby_is_not_counted_on_while_its_feeder_is_stalled() {
+    let mut world = after(Setup { guard: Guard::Stop, ..pair() }, &[]);
+    world.apply(&Fault::StallHelper { host: 1, helper: Helper::Feeder, span: 2 * SHOWN * MS });
+    world.run_for(SHOWN * MS);
+    expect_all(&world, is_degraded);
+    world.run_for(2 * SHOWN * MS);
+    expect_all(&world, is_good);
+    world.try_status();
+    safe(&world);
 }
 
 #[test]

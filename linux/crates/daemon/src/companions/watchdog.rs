@@ -20,10 +20,6 @@ use crate::node::Node;
 /// How lines on the watchdog begin.
 const WATCHDOG: &str = "watchdog: ";
 
-/// After so many looks without a word, the feeder hangs. It speaks at least every two seconds.
-/// Looks are counted, and not time, because the daemon may have stood still itself.
-const SILENT_LOOKS: u8 = 5;
-
 /// This machine's watchdog.
 #[derive(Debug, Default)]
 pub(crate) struct Watchdog {
@@ -41,8 +37,7 @@ struct Device {
     is_claimed: bool,
     /// Whether it is to be armed.
     is_needed: bool,
-    /// How often the daemon has looked since the feeder's last word.
-    silent_looks: u8,
+    silence: decisions::Silence,
     /// How the last watchdog of this node that was not fed any more has bitten.
     last: Option<Note>,
 }
@@ -111,9 +106,8 @@ impl Watchdog {
         let last = Note::load(&plan.note);
         let keeper = Some(keeper);
         let (state, is_claimed, is_needed) = (State::Opening, false, false);
-        Self {
-            device: Some(Device { keeper, state, is_claimed, is_needed, silent_looks: 0, last }),
-        }
+        let silence = decisions::Silence::default();
+        Self { device: Some(Device { keeper, state, is_claimed, is_needed, silence, last }) }
     }
 
     /// Returns the way to the feeder, which is readable when there is news.
@@ -134,7 +128,8 @@ impl Watchdog {
         let Some(device) = &mut self.device else { return };
         let (known, mut news) = (device.condition(), None);
         while let Some(state) = device.keeper.as_mut().and_then(Keeper::poll_state) {
-            (news, device.silent_looks) = (Some(state), 0);
+            device.silence.handle_word();
+            news = Some(state);
         }
         if device.keeper.as_ref().is_some_and(Keeper::is_gone) {
             // A closed descriptor is not in the epoll set any more.
@@ -149,8 +144,7 @@ impl Watchdog {
         self.repeat_order();
         let is_fed = |device: &&mut Device| device.is_claimed && device.keeper.is_some();
         let Some(device) = self.device.as_mut().filter(is_fed) else { return };
-        device.silent_looks = device.silent_looks.saturating_add(1);
-        if device.silent_looks == SILENT_LOOKS {
+        if device.silence.handle_look() {
             let why = "the process that feeds it does not answer".to_owned();
             device.take_in(Some(State::Unusable(why)), device.condition(), node);
         }

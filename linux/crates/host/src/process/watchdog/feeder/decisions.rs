@@ -1,5 +1,5 @@
-//! What the feeder does with an open device, and what becomes of it in the end. Nothing here does
-//! I/O.
+//! What the feeder does with an open device, what becomes of it in the end, and when the daemon
+//! stops counting on it. Nothing here does I/O.
 
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
@@ -87,6 +87,29 @@ impl Decisions {
 
     pub const fn orders(&self) -> u32 {
         self.orders
+    }
+}
+
+/// How often the daemon has looked, once a second, since the feeder's last word. Looks are counted,
+/// and not time, because the daemon may have stood still itself.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Silence {
+    looks: u8,
+}
+
+impl Silence {
+    /// After so many, the feeder hangs. It speaks at least every two seconds.
+    const LOOKS: u8 = 5;
+
+    /// Returns whether the feeder counts as hanging from this look on.
+    pub const fn handle_look(&mut self) -> bool {
+        self.looks = self.looks.saturating_add(1);
+        self.looks == Self::LOOKS
+    }
+
+    /// Returns whether the feeder has counted as hanging until this word.
+    pub fn handle_word(&mut self) -> bool {
+        std::mem::take(&mut self.looks) >= Self::LOOKS
     }
 }
 
