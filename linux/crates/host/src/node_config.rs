@@ -133,7 +133,7 @@ fn replica(group: &Group, note_interval: Duration) -> Option<ReplicaConfig> {
     (config.has_score, config.has_follow) = (replica.score.is_some(), replica.follow.is_some());
     (config.has_copy, config.has_caught_up) = (replica.copy.is_some(), replica.caught_up.is_some());
     config.is_synchronous = replica.wait_for.is_some();
-    config.floor = group.has_data().then(|| floor_name(&group.name, &service.name));
+    config.floor = group.replicated().map(|data| floor_name(&group.name, data.service));
     config.set_upkeep(service.database().is_some_and(|(agent, _)| agent.has_upkeep()));
     config.set_answer_limit(service.monitor_limit);
     config.least_score = replica.min_score;
