@@ -212,9 +212,10 @@ impl Stage {
         }
         let alerts = status["alerts"].as_array().into_iter().flatten();
         // These stand for a minute. What a restarted Redis has lost is judged by its rows.
+        let may_lose =
+            matches!(self.trial, Servers::Redis { .. }) && self.storm.has_ended_a_database();
         let is_aftermath = |alert: &Value| {
-            alert["kind"] == "flapping"
-                || alert["kind"] == "loss-accepted" && matches!(self.trial, Servers::Redis { .. })
+            alert["kind"] == "flapping" || alert["kind"] == "loss-accepted" && may_lose
         };
         let mut alerts = alerts.filter(|alert| !self.storm.has_been || !is_aftermath(alert));
         if self.view().is_whole() && alerts.next().is_some() {

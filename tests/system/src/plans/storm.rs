@@ -30,6 +30,8 @@ pub(super) struct Storm {
     pub(super) is_on: bool,
     /// Whether there has been one. Peers then count as flapping for a minute.
     pub(super) has_been: bool,
+    /// The processes of the databases that have met an accident.
+    databases: BTreeSet<i32>,
     /// The accidents that have not been mended.
     open: Vec<Accident>,
     /// What the operator's copy of the file has, if it was touched.
@@ -44,9 +46,20 @@ pub(super) struct Storm {
     bites: BTreeMap<&'static str, usize>,
 }
 
+impl Storm {
+    /// Returns whether a database has ended since an accident, whoever has ended it.
+    pub(super) fn has_ended_a_database(&self) -> bool {
+        self.databases.iter().any(|id| kill(Pid::from_raw(*id), None).is_err())
+    }
+}
+
 impl Stage {
     pub(super) fn cause(&mut self, accident: Accident) {
         (self.storm.is_on, self.storm.has_been) = (true, true);
+        for name in self.shape.nodes() {
+            let databases = self.processes(name, Part::Database);
+            self.storm.databases.extend(databases);
+        }
         self.tend_machines();
         self.note_deed(format!("{accident:?}"));
         if let Some(member) = hampered(accident) {
@@ -183,26 +196,30 @@ impl Stage {
     }
 
     fn signal(&mut self, name: &str, part: Part, signal: Signal) {
+        for id in self.processes(name, part) {
+            let _has_ended = kill(Pid::from_raw(id), signal);
+        }
+    }
+
+    fn processes(&mut self, name: &str, part: Part) -> Vec<i32> {
         let daemon = self.trial.cluster().daemon(name).ok().filter(|daemon| daemon.is_running());
         let daemon = daemon.map(Process::id);
         let machine = self.trial.cluster_mut().lab_mut().machine(name);
-        for id in machine.process_ids().unwrap_or_default() {
+        let is_meant = |id: &i32| {
             let read = |file| fs::read_to_string(format!("/proc/{id}/{file}")).unwrap_or_default();
             let title = read("comm");
-            let is_meant = match (part, title.trim()) {
+            match (part, title.trim()) {
                 (Part::Machine, _)
                 | (Part::Executor | Part::Lifesign, "lifesign-exec")
                 | (Part::Supervisor | Part::Lifesign, "lifesign-watch")
                 | (Part::Feeder | Part::Lifesign, "lifesign-feed")
                 | (Part::Database, "postgres" | "redis-server") => true,
-                (Part::Daemon | Part::Lifesign, _) => daemon == Some(id),
+                (Part::Daemon | Part::Lifesign, _) => daemon == Some(*id),
                 (Part::Services, _) => read("cmdline").ends_with(".pipe\0"),
                 _ => false,
-            };
-            if is_meant {
-                let _has_ended = kill(Pid::from_raw(id), signal);
             }
-        }
+        };
+        machine.process_ids().unwrap_or_default().into_iter().filter(is_meant).collect()
     }
 
     fn lay_cables(&self) {
