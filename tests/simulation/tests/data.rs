@@ -328,6 +328,23 @@ fn an_asynchronous_primary_does_not_go_on_while_nothing_measures_lag() {
     }
 }
 
+#[test]
+fn a_replica_that_reaches_an_old_score_is_not_current() {
+    let world = &mut pair(Replication::Scored);
+    world.database(1).is_stalled = true;
+    live(world, LONG);
+    let stall = Fault::StallHelper { host: 0, helper: Helper::Executor, span: 3_600_000_000 };
+    World::apply(world, &stall);
+    live(world, LONG);
+    world.database(1).is_stalled = false;
+    live(world, 10);
+    world.database(1).is_stalled = true;
+    // Taken in, it would have the primary demoted as unwatched.
+    expect(world, Some(0));
+    world.restart(0, FOR_EVER);
+    expect(world, None);
+}
+
 /// Each disk fails in turn that the primary needs to leave its replica behind.
 #[test]
 fn an_asynchronous_primary_does_not_go_on_alone_unless_a_quorum_remembers_that() {

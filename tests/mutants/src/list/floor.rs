@@ -296,4 +296,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "primary.is_unwatched(&config, self.now) && false",
         }],
     ),
+    caught(
+        "old-score-takes-a-replica-in",
+        "A replica becomes current only by a recent score of its primary.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "is_some() && is_fresh ||",
+            replace: "is_some() && (is_fresh || true) ||",
+        }],
+    ),
 ];
