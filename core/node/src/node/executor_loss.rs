@@ -51,11 +51,12 @@ impl<E: Driven> Node<E> {
         stopping.next().is_some() || (is_cheap && self.now.since(since) >= NOTICE)
     }
 
-    /// In a fenced pair, what is served stays: the next daemon would wait for a confirmation.
+    /// What is served stays if the next daemon would need the fence for it too, which may fail.
     fn needs_to_fence(&self) -> bool {
-        let serves = self.groups.iter().any(|group| group.lifecycle.is_up());
+        let is_pair = self.config.fence_delay.is_some();
+        let mut served = self.groups.iter().filter(|group| group.lifecycle.is_up());
         self.fencing.holds_up_a_claim(&self.engine)
-            && !(serves && self.config.fence_delay.is_some())
+            && !served.any(|group| is_pair || group.config.guard == Guard::Fence)
     }
 
     fn has_quorum_without_me(&self) -> bool {

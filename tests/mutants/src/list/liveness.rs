@@ -425,4 +425,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "|| self.needs_to_fence() && false",
         }],
     ),
+    caught(
+        "exit-for-a-fence-drops-a-group",
+        "A group is not given up for a fence that may fail.",
+        &[Change {
+            file: "core/node/src/node/executor_loss.rs",
+            find: "is_pair || group.config.guard == Guard::Fence",
+            replace: "is_pair || group.config.guard == Guard::Fence && false",
+        }],
+    ),
 ];

@@ -262,6 +262,23 @@ fn a_daemon_without_its_executor_exits_if_it_has_to_fence() {
 }
 
 #[test]
+fn a_daemon_without_its_executor_keeps_what_the_next_would_have_to_fence_for() {
+    let fenced = Setup { guard: Guard::Fence, has_fence_agents: true, ..Setup::standard(2, 1) };
+    let mut world = running(Setup { groups: 2, ..fenced }, 12);
+    world.run_for(3000 * MS);
+    for (host, group) in [(0, 0), (1, 1)] {
+        world.apply(&Fault::Order { host, group: Some(group), order: Order::Takeover });
+    }
+    world.run_for(10_000 * MS);
+    assert_eq!([0, 1].map(|group| world.holder(group)), [Some(0), Some(1)], "{}", world.told());
+    (0..2).for_each(|host| world.set_mishap(host, Mishap::Fence, true));
+    world.crash(0);
+    world.kill_helper(1, Helper::Executor);
+    world.run_for(30_000 * MS);
+    assert_eq!([0, 1].map(|group| world.holder(group)), [None, Some(1)], "{}", world.told());
+}
+
+#[test]
 fn after_a_pause_for_all_the_last_holder_resumes() {
     let fenced = Setup { guard: Guard::Fence, has_fence_agents: true, ..Setup::standard(2, 1) };
     for setup in [Setup::standard(2, 1), Setup::standard(3, 0), Setup::standard(4, 1), fenced] {
