@@ -71,12 +71,19 @@ pub struct Agreement {
     pub read: Option<Known>,
     /// Other texts that it has known since the last change, the latest first.
     spare: Vec<Text>,
-    /// The digest that its file would have with a mark, and whether another server has given it
-    /// one: under an earlier release, that may have had another witness or other services.
-    marked: Option<(Digest, bool)>,
+    markings: Markings,
     consents: Vec<Consent>,
     /// What a change of services with `everywhere` waits for.
     pub obstacle: Option<Obstacle>,
+}
+
+/// The digests of this node's file with the marks that other nodes may give it.
+#[derive(Clone, Debug, Default)]
+struct Markings {
+    /// One that another node proposes, or has active.
+    chosen: Option<Digest>,
+    /// Those with more of a mark.
+    possible: Vec<Digest>,
 }
 
 impl Agreement {
@@ -91,7 +98,7 @@ impl Agreement {
             in_force,
             read: None,
             spare,
-            marked: None,
+            markings: Markings::default(),
             consents,
             obstacle: None,
         }

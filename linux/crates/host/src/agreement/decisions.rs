@@ -15,7 +15,7 @@ use lifesign_node::reload::Proposal;
 
 use super::former_everywhere::{self, Obstacle};
 use super::stop_time::WithStopTime;
-use super::{Agreement, Known, Loaded, Unfit, names};
+use super::{Agreement, Known, Loaded, Markings, Unfit, names};
 use crate::config::Config;
 use crate::config::change::{Change, Circumstances, Needs, Waiting, moves, needs_stop, restart};
 use crate::process::everywhere::Everywhere;
@@ -108,12 +108,13 @@ impl Agreement {
     /// Has this node's file get a mark once another node proposes it so, or has it active. Returns
     /// whether the file is to be taken up again.
     pub fn mark_like_others(&mut self, engine: &Engine) -> bool {
-        let Some((digest, false)) = self.marked else { return false };
         let wishes = engine.member().peers.all_settings().filter_map(|(_, told)| told.next);
         let mut digests = wishes.map(|next| next.digest).chain(engine.missing_settings());
-        let is_marked = digests.any(|it| it == digest);
-        self.marked = Some((digest, is_marked));
-        is_marked
+        let Some(wished) = digests.find(|digest| self.markings.possible.contains(digest)) else {
+            return false;
+        };
+        self.markings = Markings { chosen: Some(wished), possible: Vec::new() };
+        true
     }
 
     /// Takes this node's own part of its file, proposes the rest, and returns what waits. A removed
@@ -163,12 +164,14 @@ impl Agreement {
 
     /// Activates this node's own part of its file. Returns the file to propose, and what waits.
     fn merge_own(&mut self, mut file: Known, node: &Node<impl Driven>) -> (Known, Vec<Waiting>) {
-        let marked = file.marked(&[], self.me());
-        if self.marked == Some((marked.digest(), true)) {
-            file = marked;
+        let mut marked = file.markings(self.me());
+        let chosen = self.markings.chosen;
+        if let Some(place) = marked.iter().position(|marked| Some(marked.digest()) == chosen) {
+            file = marked.drain(..=place).next_back().unwrap_or(file);
         } else {
-            self.marked = (marked.digest() != file.digest()).then(|| (marked.digest(), false));
+            self.markings.chosen = None;
         }
+        self.markings.possible = marked.iter().map(Known::digest).collect();
         let (own, moved) = moves::without_moves(&file.agreed, &self.in_force.agreed);
         let Change { mut settings, mut waiting } = self.change(&own, node, Change::new);
         former_everywhere::keep(&mut settings, &self.in_force.agreed, &file.agreed);
@@ -294,7 +297,7 @@ impl Agreement {
             return false;
         };
         let Change { settings, .. } = self.change(&known.numbered.settings, node, Change::agreed);
-        (self.in_force, self.spare, self.marked) = (known, Vec::new(), None);
+        (self.in_force, self.spare, self.markings) = (known, Vec::new(), Markings::default());
         self.consents.clear();
         self.in_force.numbered.settings = settings;
         true

@@ -144,6 +144,16 @@ impl Known {
         Self::new(&self.file, numbers.with_mark(&mark), me)
     }
 
+    /// Returns what other nodes may have made of this file, with more and more of a mark. That
+    /// depends on the file that each had before, which can differ under one digest.
+    pub(super) fn markings(&self, me: (NodeId, &str)) -> Vec<Self> {
+        let numbers = &self.numbered.numbers;
+        let mark = numbers.mark.clone().unwrap_or_else(|| Mark::of(&self.agreed));
+        let with = |parts| numbers.clone().with_mark(&mark.clone().with_parts(parts, &self.agreed));
+        let all = self.parts().and_more().map(|parts| Self::new(&self.file, with(parts), me));
+        all.filter(|marked| marked.digest() != self.digest()).collect()
+    }
+
     pub fn digest(&self) -> Digest {
         self.numbered.digest.to_le_bytes()
     }

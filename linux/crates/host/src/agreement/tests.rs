@@ -265,6 +265,8 @@ fn a_service_loses_its_floor_or_its_wait_only_when_the_nodes_agree() {
     }
     let me = (ALPHA, "alpha");
     let agreed = known(&files[2]).followed_by(&loaded(&files[0]), me).unwrap();
+    // A node that had this file from the start sees no change, and finds the mark of the others.
+    assert!(known(&files[0]).markings(me).iter().any(|marked| marked.digest() == agreed.digest()));
     let is_active =
         |file| agreed.followed_by(&loaded(file), me).unwrap().digest() == agreed.digest();
     assert_eq!(files.each_ref().map(|file| is_active(file)), [true, false, false]);

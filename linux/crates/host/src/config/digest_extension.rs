@@ -43,6 +43,17 @@ pub struct Parts {
     pub has_replication: bool,
 }
 
+impl Parts {
+    /// Returns these, and then each choice that has more.
+    pub fn and_more(self) -> impl Iterator<Item = Self> {
+        let choices = |has: bool| (!has).then_some(false).into_iter().chain([true]);
+        choices(self.has_keys).flat_map(move |has_keys| {
+            choices(self.has_replication)
+                .map(move |has_replication| Self { has_keys, has_replication })
+        })
+    }
+}
+
 impl Mark {
     /// Returns the mark of settings from which nobody is gone.
     pub fn of(settings: &Config) -> Self {
