@@ -111,8 +111,8 @@ pub(crate) struct Primary {
     followers: Vec<Follower>,
     scores: Scores,
     score_due: Instant,
-    /// When the command began that has told the last of them.
-    scored: Instant,
+    /// Until when the last of them counts as recent.
+    recent_until: Instant,
     /// Whether its score is useless while it is promoted, once that is known.
     is_blind: Option<bool>,
     /// When a monitor began that found it promoted, and when the next one may.
@@ -142,7 +142,7 @@ impl Primary {
             followers: Vec::new(),
             scores: Scores::default(),
             score_due: now,
-            scored: now,
+            recent_until: now,
             is_blind: None,
             well: (None, now),
             running: None,
@@ -314,7 +314,7 @@ impl Primary {
         let earlier = it.behind.filter(|_| is_far && !is_closing);
         it.behind = since.map(|since| earlier.map_or(since, |earlier| earlier.min(since)));
         // To reach an old score shows nothing of what was written since.
-        let is_fresh = is_closing || now.since(self.scored) < config.lag_limit + config.probe;
+        let is_fresh = is_closing || now < self.recent_until;
         let is_measured = self.is_blind.is_some() && is_fresh || !config.has_score;
         let has_data = score >= Some(config.least_score);
         if is_measured && has_data && !is_far && it.lag(now) < config.probe.times(2) {
@@ -386,7 +386,10 @@ impl Primary {
                 self.scores.add(score, began, config.lag_limit);
                 let is_frozen = score.is_some() && score < best;
                 self.is_blind = Some(self.scores.is_empty() || is_frozen);
-                (self.scored, self.score_due) = (began, now + config.probe);
+                self.score_due = now + config.probe;
+                // An executor that has stalled may tell an old score.
+                let is_late = config.answer_limit.is_some_and(|limit| now.since(began) > limit);
+                self.recent_until = if is_late { now } else { self.score_due + config.probe };
             }
             Question::Monitor => {
                 let is_well = outcome == Outcome::Found(Found::Promoted);
