@@ -108,7 +108,10 @@ impl Agreement {
     /// Has this node's file get a mark once another node proposes it so, or has it active. Returns
     /// whether the file is to be taken up again.
     pub fn mark_like_others(&mut self, engine: &Engine) -> bool {
-        let wishes = engine.member().peers.all_settings().filter_map(|(_, told)| told.next);
+        // A node that has missed a change marks its file by a configuration that is over.
+        let (member, epoch) = (engine.member(), engine.member().change.version().epoch);
+        let current = member.peers.all_settings().filter(|(_, told)| told.epoch >= epoch);
+        let wishes = current.filter_map(|(_, told)| told.next);
         let mut digests = wishes.map(|next| next.digest).chain(engine.missing_settings());
         let Some(wished) = digests.find(|digest| self.markings.possible.contains(digest)) else {
             return false;
