@@ -21,7 +21,12 @@ const PATIENCE: Duration = Duration::from_millis(2000);
 
 impl Fencing {
     /// Returns the groups whose claims must be withdrawn now.
-    pub(crate) fn poll_withdrawals(&mut self, engine: &Engine, config: &Config) -> GroupSet {
+    pub(crate) fn poll_withdrawals(
+        &mut self,
+        engine: &Engine,
+        config: &Config,
+        has_executor: bool,
+    ) -> GroupSet {
         let (mut all, now) = (GroupSet::EMPTY, engine.now());
         for target in &mut self.targets {
             let start = target.start();
@@ -34,6 +39,7 @@ impl Fencing {
             let reset = self.lines.resets.iter().find_map(|it| target.failure_of(it));
             let is_failing = match target.operation.stage() {
                 Stage::Resting(_) => true,
+                Stage::Ready | Stage::Running(..) if !has_executor => true,
                 Stage::Line(None) => reset.is_some(),
                 _ => !target.operation.has_devices(),
             };

@@ -44,7 +44,8 @@ impl<E: Driven> Node<E> {
 impl<E: Driven> Node<E> {
     /// Withdraws the claims whose fencing fails, if another node can try.
     pub(super) fn withdraw_unfenced_claims(&mut self) {
-        for id in self.fencing.poll_withdrawals(&self.engine, &self.config).iter() {
+        let has_executor = self.losses.executor.is_none();
+        for id in self.fencing.poll_withdrawals(&self.engine, &self.config, has_executor).iter() {
             self.call(Call::FenceFailed(id, self.fencing.time_to_fail(id)));
             self.tell_ready(id);
         }

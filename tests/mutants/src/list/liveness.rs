@@ -434,4 +434,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "is_pair || group.config.guard == Guard::Fence && false",
         }],
     ),
+    caught(
+        "dead-executor-keeps-its-turn",
+        "A node that cannot run a fence agent lets another one try.",
+        &[Change {
+            file: "core/node/src/fencing/turns.rs",
+            find: "if !has_executor =>",
+            replace: "if !has_executor && false =>",
+        }],
+    ),
 ];

@@ -301,6 +301,21 @@ fn nodes_that_cannot_fence_take_turns_and_each_accepts_a_confirmation() {
 }
 
 #[test]
+fn a_node_without_its_executor_lets_another_one_fence() {
+    let setup = Setup::three().with_guard("fence").with_first(&fence("fence_one", ""));
+    let setup = setup.with_group("db", &["beta"]).with_table("db", "fence", "");
+    trial::run(PROGRAM, setup, |trial| {
+        write_program(trial, "fence_one", AGENT);
+        trial.begin();
+        trial.await_holder_of(1, "beta");
+        trial.signal_executor("beta", Signal::SIGKILL);
+        trial.crash("alpha");
+        trial.await_holder("gamma");
+        assert_eq!(trial.holder(1).as_deref(), Some("beta"));
+    });
+}
+
+#[test]
 fn a_node_that_may_not_hold_a_group_names_the_failed_fence_of_another() {
     let setup = Setup::three().with_group("db", &["alpha", "beta"]).with_table("db", "fence", "");
     trial::run(PROGRAM, setup, |trial| {
