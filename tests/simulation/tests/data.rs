@@ -345,6 +345,25 @@ fn a_replica_that_reaches_an_old_score_is_not_current() {
     expect(world, None);
 }
 
+#[test]
+fn a_score_that_a_stalled_executor_tells_late_makes_no_replica_current() {
+    // At one of these moments the command runs.
+    for moment in 0..LAG_LIMIT / 3 {
+        let world = &mut pair(Replication::Scored);
+        world.database(1).is_stalled = true;
+        live(world, LONG + moment);
+        let span = LONG * 100_000;
+        World::apply(world, &Fault::StallHelper { host: 0, helper: Helper::Executor, span });
+        live(world, 30);
+        world.database(1).is_stalled = false;
+        live(world, 10);
+        world.database(1).is_stalled = true;
+        live(world, LONG - 30);
+        world.restart(0, FOR_EVER);
+        expect(world, None);
+    }
+}
+
 /// Each disk fails in turn that the primary needs to leave its replica behind.
 #[test]
 fn an_asynchronous_primary_does_not_go_on_alone_unless_a_quorum_remembers_that() {

@@ -305,4 +305,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "is_some() && (is_fresh || true) ||",
         }],
     ),
+    caught(
+        "late-score-counts-as-recent",
+        "A score that is told after its command's limit is not recent.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "if is_late { now }",
+            replace: "if is_late && false { now }",
+        }],
+    ),
 ];
