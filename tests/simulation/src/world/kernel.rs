@@ -210,7 +210,12 @@ impl World {
         let now = self.now;
         let Some(place) = self.hosts.find(number) else { return };
         let host = self.hosts.at(place);
-        host.clock = host.clock.at_rate(error, now);
+        let before = host.clock;
+        host.clock = before.at_rate(error, now);
+        // A command that was to end just within its timeout still does, by a faster clock.
+        for task in host.tasks.iter_mut().filter(|task| (now..Micros::MAX).contains(&task.ends)) {
+            task.ends = task.ends.min(host.clock.when(before.read(task.ends)).max(now));
+        }
         host.wake_machine(now);
         if Hosts::is_own(number) {
             self.see(Seen::Clock { host: number, error_ppm: error });
