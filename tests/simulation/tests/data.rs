@@ -350,6 +350,7 @@ fn a_score_that_a_stalled_executor_tells_late_makes_no_replica_current() {
     // At one of these moments the command runs.
     for moment in 0..LAG_LIMIT / 3 {
         let world = &mut pair(Replication::Scored);
+        world.database(0).score_time = 3;
         world.database(1).is_stalled = true;
         live(world, LONG + moment);
         let span = LONG * 100_000;

@@ -38,6 +38,8 @@ pub struct Database {
     pub is_stalled: bool,
     /// How long writes need to come here.
     pub delay: u64,
+    /// For so many ticks its `score` runs.
+    pub score_time: u64,
     /// At how many writes its replay stands still, if it does.
     pub replay_stop: Option<usize>,
     /// When it has last ended a checkpoint.

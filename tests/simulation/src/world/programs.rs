@@ -255,6 +255,7 @@ impl World {
         let span = match verb {
             Verb::Checkpoint => 30 * self.setup.tick(),
             Verb::CaughtUp => 5 * self.setup.tick(),
+            Verb::Score => span + self.hosts.at(place).database.score_time * self.setup.tick(),
             _ => span,
         };
         match deed {
