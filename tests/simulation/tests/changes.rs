@@ -23,7 +23,7 @@ use lifesign_tests::world::{Daemon, FIRST_WITNESS};
 pub(crate) const TWO_AND_WITNESS: usize = 0;
 pub(crate) const THREE: usize = 1;
 const FOUR: usize = 2;
-const THREE_AND_WITNESS: usize = 3;
+pub(crate) const THREE_AND_WITNESS: usize = 3;
 const FOUR_AND_WITNESS: usize = 4;
 pub(crate) const FIRST_LEFT: usize = 5;
 const SECOND_REPLACED: usize = 7;

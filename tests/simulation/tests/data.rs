@@ -1,5 +1,6 @@
 //! No acknowledged write is lost: a replicated database with real nodes, witnesses and firmware.
 
+mod other_files;
 mod readers;
 mod remote;
 mod renaming;

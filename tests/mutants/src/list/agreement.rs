@@ -364,6 +364,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "mark-of-a-node-left-behind",
+        "A file gets no mark from a node that has missed a change.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/decisions.rs",
+            find: "!told.progress.has(Progress::OUTSIDE)",
+            replace: "(!told.progress.has(Progress::OUTSIDE) || true)",
+        }],
+    ),
+    caught(
         "vacant-group-makes-a-member",
         "A removed node takes the witness from nobody, whatever stands at vacant numbers.",
         &[Change {

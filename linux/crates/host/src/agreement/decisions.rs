@@ -2,6 +2,7 @@
 
 use lifesign_core::change::Version;
 use lifesign_core::engine::{Candidate, ChangeObstacle, Engine};
+use lifesign_core::frame::Progress;
 use lifesign_core::group::{GroupId, MAX_GROUPS};
 use lifesign_core::node::{MAX_LINKS, NodeSet};
 use lifesign_core::time::{Duration, Instant};
@@ -110,8 +111,11 @@ impl Agreement {
     pub fn mark_like_others(&mut self, engine: &Engine) -> bool {
         // A node that has missed a change marks its file by a configuration that is over.
         let (member, epoch) = (engine.member(), engine.member().change.version().epoch);
-        let current = member.peers.all_settings().filter(|(_, told)| told.epoch >= epoch);
-        let wishes = current.filter_map(|(_, told)| told.next);
+        let told = member.peers.all_settings().map(|(_, told)| told);
+        // It tells the new epoch before it has the text, and is outside meanwhile.
+        let current =
+            told.filter(|told| told.epoch >= epoch && !told.progress.has(Progress::OUTSIDE));
+        let wishes = current.filter_map(|told| told.next);
         let mut digests = wishes.map(|next| next.digest).chain(engine.missing_settings());
         let Some(wished) = digests.find(|digest| self.markings.possible.contains(digest)) else {
             return false;

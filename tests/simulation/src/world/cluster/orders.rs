@@ -10,7 +10,7 @@ use crate::fault::Fault;
 use crate::seen::Seen;
 use crate::world::file::member_name;
 use crate::world::hands::TIME_OF_DAY;
-use crate::world::{Daemon, keyring};
+use crate::world::{Daemon, Replication, keyring};
 
 impl Cluster {
     /// Copies a file to a server.
@@ -76,6 +76,11 @@ impl Cluster {
     pub fn set_remote(&mut self, remote: u8) {
         self.style.remote = remote;
         (0..SERVERS).for_each(|server| self.reload(server, self.file(server)));
+    }
+
+    /// Has the files that are written from now on say that the database is replicated so.
+    pub const fn write_with(&mut self, mode: Replication) {
+        self.style.data = Some(mode);
     }
 
     /// Gives the database on a server other names, at once if its node runs.
