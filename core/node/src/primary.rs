@@ -111,7 +111,9 @@ pub(crate) struct Primary {
     followers: Vec<Follower>,
     scores: Scores,
     score_due: Instant,
-    /// Until when the last of them counts as recent.
+    /// When the command began that has told the last of them.
+    scored: Instant,
+    /// Until when that counts as recent.
     recent_until: Instant,
     /// Whether its score is useless while it is promoted, once that is known.
     is_blind: Option<bool>,
@@ -142,6 +144,7 @@ impl Primary {
             followers: Vec::new(),
             scores: Scores::default(),
             score_due: now,
+            scored: now,
             recent_until: now,
             is_blind: None,
             well: (None, now),
@@ -371,6 +374,8 @@ impl Primary {
         let Some((question, began)) = self.running.take() else { return };
         self.asking_since.take_if(|_| outcome != Outcome::Refused);
         let score = if let Outcome::Score(score) = outcome { Some(score) } else { None };
+        // An executor that has stalled may tell an old answer.
+        let is_late = config.answer_limit.is_some_and(|limit| now.since(began) > limit);
         match question {
             Question::WaitFor(servers) if outcome == Outcome::Good => {
                 self.waits = (Some(servers), now + config.monitor_interval);
@@ -383,12 +388,14 @@ impl Primary {
             _ if self.phase != Phase::Serving => {}
             Question::Score(best) => {
                 self.is_doubted |= score.is_none() && self.scores.last().is_some();
+                if began > self.recent_until {
+                    // What is new in this score may have been written right after the last one.
+                    self.scores.add(None, self.scored, config.lag_limit);
+                }
                 self.scores.add(score, began, config.lag_limit);
                 let is_frozen = score.is_some() && score < best;
                 self.is_blind = Some(self.scores.is_empty() || is_frozen);
-                self.score_due = now + config.probe;
-                // An executor that has stalled may tell an old score.
-                let is_late = config.answer_limit.is_some_and(|limit| now.since(began) > limit);
+                (self.scored, self.score_due) = (began, now + config.probe);
                 self.recent_until = if is_late { now } else { self.score_due + config.probe };
             }
             Question::Monitor => {
@@ -397,6 +404,8 @@ impl Primary {
                 self.is_doubted |= !is_well;
             }
             Question::CaughtUp(ticket) => {
+                let is_void = is_late && !config.is_synchronous;
+                let outcome = if is_void { Outcome::Bad } else { outcome };
                 self.handle_caught_up((ticket, began), outcome, config, now);
             }
         }

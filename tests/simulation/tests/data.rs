@@ -13,7 +13,7 @@ use lifesign_node::alert::Alert;
 use lifesign_node::succession::Bar;
 use lifesign_tests::fault::{Fault, Helper};
 use lifesign_tests::world::cluster::{Cluster, DONGLE, SECOND_WITNESS, WITNESS, accidents};
-use lifesign_tests::world::cluster::{Style, files::LAG_LIMIT};
+use lifesign_tests::world::cluster::{Style, files::LAG_LIMIT, ticks};
 use lifesign_tests::world::{Replication, World};
 
 use crate::changes::{
@@ -348,8 +348,8 @@ fn a_replica_that_reaches_an_old_score_is_not_current() {
 
 #[test]
 fn a_score_that_a_stalled_executor_tells_late_makes_no_replica_current() {
-    // At one of these moments the command runs.
-    for moment in 0..LAG_LIMIT / 3 {
+    // At one of these moments the command runs. The crash comes before the next score, or after.
+    for (moment, rest) in (0..LAG_LIMIT / 3).flat_map(|moment| [(moment, 0), (moment, 20)]) {
         let world = &mut pair(Replication::Scored);
         world.database(0).score_time = 3;
         world.database(1).is_stalled = true;
@@ -360,10 +360,42 @@ fn a_score_that_a_stalled_executor_tells_late_makes_no_replica_current() {
         world.database(1).is_stalled = false;
         live(world, 10);
         world.database(1).is_stalled = true;
-        live(world, LONG - 30);
+        live(world, LONG - 30 + rest);
         world.restart(0, FOR_EVER);
         expect(world, None);
     }
+}
+
+#[test]
+fn a_replica_that_had_caught_up_before_a_stall_of_the_executor_is_not_current() {
+    // At one of these moments the command runs.
+    for moment in 0..LAG_LIMIT / 3 {
+        let world = &mut pair(Replication::Asynchronous);
+        world.database(1).is_stalled = true;
+        live(world, LONG + moment);
+        let span = LONG * 100_000;
+        World::apply(world, &Fault::StallHelper { host: 0, helper: Helper::Executor, span });
+        world.database(1).is_stalled = false;
+        live(world, 10);
+        world.database(1).is_stalled = true;
+        live(world, LONG + 10);
+        world.restart(0, FOR_EVER);
+        expect(world, None);
+    }
+}
+
+#[test]
+fn a_score_that_takes_longer_than_the_lag_limit_takes_a_replica_in() {
+    let world = &mut pair(Replication::Scored);
+    world.restart(1, FOR_EVER);
+    expect(world, Some(0));
+    world.quirks(0).lag_limit = Some(ticks(25));
+    world.reconfigure(0);
+    world.database(0).score_time = 40;
+    world.repair(1);
+    live(world, LONG);
+    world.restart(0, FOR_EVER);
+    expect(world, Some(1));
 }
 
 /// Each disk fails in turn that the primary needs to leave its replica behind.

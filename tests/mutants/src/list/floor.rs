@@ -314,4 +314,22 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "if is_late && false { now }",
         }],
     ),
+    caught(
+        "writes-of-a-gap-count-as-new",
+        "What was written while no score was recent is as old as the last score.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "if began > self.recent_until {",
+            replace: "if began > self.recent_until && false {",
+        }],
+    ),
+    caught(
+        "late-caught-up-takes-a-replica-in",
+        "An asynchronous replica that had caught up long ago is not current.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "if is_void { Outcome::Bad }",
+            replace: "if is_void && false { Outcome::Bad }",
+        }],
+    ),
 ];

@@ -39,6 +39,8 @@ pub struct Quirks {
     pub dispute: Option<Duration>,
     /// What stands for the names of the database's group and service; with 0 it has no floor.
     pub floor_name: Option<u32>,
+    /// Its own `lag_limit`.
+    pub lag_limit: Option<Duration>,
     /// Whether its node is not told of the storage fences.
     pub lacks_storage_fences: bool,
 }

@@ -256,6 +256,7 @@ impl World {
                     Some(name) => (name > 0).then(|| name.into()),
                     None => replica.floor,
                 };
+                replica.lag_limit = quirks.lag_limit.unwrap_or(replica.lag_limit);
             }
             if self.setup.checks_disk {
                 group.checks.iter_mut().for_each(|check| check.set_shared(true));
