@@ -15,7 +15,7 @@ use crate::oracle::Rule;
 
 /// What damping and back-off may add to an outage, by `safety.md`.
 const DAMPING: Micros = 10_000_000;
-const BACK_OFF: Micros = 30_000_000;
+pub(super) const BACK_OFF: Micros = 30_000_000;
 
 impl World {
     /// Gives a clone a whole network and honest agents; what is dead, unready, unable or ordered

@@ -3,12 +3,14 @@
 use lifesign_core::engine::Obstacle;
 use lifesign_core::group::Guard;
 use lifesign_node::alert::Alert;
+use lifesign_node::everywhere::Trouble;
 use lifesign_node::outlook::{self, Outlook};
 use lifesign_node::succession::Bar;
 use lifesign_node::verdict::Verdict;
 
 use super::file::{Check, GroupFile, Text, member_name};
 use super::host::Host;
+use super::liveness::BACK_OFF;
 use super::programs::read;
 use super::{Daemon, Micros, World};
 use crate::fault::{Fault, Order};
@@ -147,7 +149,10 @@ impl World {
                 || world.daemons().any(asks_operator)
                 || world.replicas_kept_apart().next().is_some()
         };
-        if !world.run_until(self.convergence() + NEWS, is_good) {
+        let has_recovered = world.run_until(self.convergence() + NEWS, is_good)
+            || world.daemons().any(delays_a_restart)
+                && world.run_until(BACK_OFF + self.convergence() + NEWS, is_good);
+        if !has_recovered {
             self.blame(Rule::Recovers, format!("not GOOD after all faults:{}", world.account()));
         } else if !world.ends_if_all_leave() {
             self.blame(Rule::Leaves, format!("a daemon does not end:{}", world.account()));
@@ -227,6 +232,14 @@ impl World {
 
 const fn is_displacement(problem: &lifesign_node::verdict::Problem) -> bool {
     matches!(problem, lifesign_node::verdict::Problem::Displaced(_))
+}
+
+/// Returns whether a service on every node has failed, after which `services.md` gives it a pause.
+fn delays_a_restart(daemon: &Daemon) -> bool {
+    daemon
+        .alerts()
+        .iter()
+        .any(|(alert, _)| matches!(alert, Alert::Everywhere(_, Trouble::Failed(_))))
 }
 
 fn has_fenced_within(daemon: &Daemon, span: Micros) -> bool {
