@@ -7,7 +7,7 @@ use lifesign_node::alert::Alert;
 
 use super::World;
 use super::file::member_name;
-use super::host::Host;
+use super::host::{Files, Host};
 use super::programs::{Appearance, ProgramId, read};
 use crate::seen::Seen;
 
@@ -28,6 +28,9 @@ impl World {
             return;
         }
         for target in 0..self.setup.servers() {
+            if self.has_ended_pair(target, number) {
+                continue;
+            }
             let Some(process) = self.hosts.at(place).process() else { return };
             let node = &process.node;
             let named = process.settings.node(&member_name(target));
@@ -38,6 +41,19 @@ impl World {
             self.see(Seen::Vouched { to: number, target, boot });
             self.command(number, |node, now| node.confirm_fenced_at(id, time_of_day, now));
         }
+    }
+
+    /// Returns whether a server has ended its fenced pair with one that has missed this change.
+    /// To confirm there that it is off is an exception of `safety.md`.
+    fn has_ended_pair(&self, server: u8, absent: u8) -> bool {
+        let files = |number: u8| self.hosts.get(number)?.files.as_ref();
+        let is_paired = |files: &Files| {
+            let file = &files.active.file;
+            file.fence_delay_ms.is_some() && file.servers.contains(&absent)
+        };
+        files(server).zip(files(absent)).is_some_and(|(later, earlier)| {
+            later.epoch > earlier.epoch && is_paired(earlier) && !is_paired(later)
+        })
     }
 
     /// Puts a group into maintenance, and starts its guarded service on a standby. That instance
