@@ -100,15 +100,12 @@ impl World {
             || lacks_primary
             || is_untaught
             || self.cannot_fence(number, node, id)
+            // Another obstacle can hide these two.
+            || engine.is_leaving()
+            || engine.is_disabled(id)
             || matches!(
                 engine.obstacle(id),
-                Some(
-                    Obstacle::Disabled
-                        | Obstacle::Leaving
-                        | Obstacle::Stale
-                        | Obstacle::Apart(_)
-                        | Obstacle::Unreserved(_)
-                )
+                Some(Obstacle::Stale | Obstacle::Apart(_) | Obstacle::Unreserved(_))
             )
     }
 
