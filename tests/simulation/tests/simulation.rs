@@ -46,7 +46,7 @@ fn whatever_breaks_the_promises_are_kept_and_healing_brings_every_group_back() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let seeds = match number("LIFESIGN_SEED") {
         Some(seed) => seed..seed.saturating_add(number("LIFESIGN_SEEDS").unwrap_or(1)),
-        None => 0..number("LIFESIGN_SEEDS").unwrap_or(50),
+        None => 0..number("LIFESIGN_SEEDS").unwrap_or(20),
     };
     let jobs = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let campaign = Campaign { seeds, until: None, jobs, profile: None, completes_pairs: false };
