@@ -83,6 +83,10 @@ impl World {
                 .daemons()
                 .map(Daemon::engine)
                 .all(|other| other.is_leaving() || other.obstacle(id) == Some(Obstacle::Outdated));
+        // It has ended before it stored the first configuration, and has another file by now.
+        let own = engine.member().change.version();
+        let has_missed_founding = !engine.has_agreed()
+            && self.hosts.iter().filter_map(Host::record).any(|record| record.version != own);
         let rows = self.hosts.get(number).map_or(0, |host| host.database.rows());
         let is_outranked = written.services.iter().any(|service| service.replication.is_some())
             && (self.has_doubted_replica()
@@ -99,6 +103,7 @@ impl World {
             || is_given_up
             || lacks_primary
             || is_untaught
+            || has_missed_founding
             || self.cannot_fence(number, node, id)
             // Another obstacle can hide these two.
             || engine.is_leaving()
