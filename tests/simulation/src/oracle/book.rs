@@ -58,6 +58,12 @@ impl Book {
         Self { groups: vec![group; terms.groups.into()] }
     }
 
+    /// Returns whether the last promise of some voter has gone to another start of `host`.
+    pub(super) fn has_promise_to_other_start(&self, host: u8, boot: u64) -> bool {
+        let mut promises = self.groups.iter().flat_map(|group| group.promises.iter().flatten());
+        promises.any(|promise| promise.to == host && promise.boot != boot)
+    }
+
     /// Judges what was up until `at` by the promises as they stood.
     pub(super) fn judge(&mut self, terms: &Terms, group: u8, at: Micros) -> Option<Flaw> {
         let group = self.groups.get_mut(usize::from(group))?;

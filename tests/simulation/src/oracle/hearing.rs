@@ -190,6 +190,15 @@ impl Hearing {
         (heard.boot == boot && heard.fresh > 0).then_some(heard.fresh_at)
     }
 
+    /// Returns whether an earlier start of `peer` can have kept `host` from hearing the present one
+    /// during the last `dead`. Each of its frames does that for `dead`, and clocks may be slow.
+    pub(super) fn has_heard_earlier_start(&self, host: usize, peer: usize, at: Micros) -> bool {
+        let heard = self.heard.get(host * self.members + peer);
+        heard.is_some_and(|heard| {
+            heard.earlier_came > 0 && at.saturating_sub(heard.earlier_came) < self.dead * 9 / 4
+        })
+    }
+
     /// Returns since when `host` has heard `peer` without a gap, if it still does at `at`.
     pub(super) fn since(&self, host: usize, peer: usize, boot: u64, at: Micros) -> Option<Micros> {
         let last = self.fresh_at(host, peer, boot)?;

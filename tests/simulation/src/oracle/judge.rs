@@ -263,7 +263,10 @@ impl Oracle {
         let silent = self.terms.most_shown(host, at.saturating_sub(last));
         // A machine that goes is forgotten, and echoed no more.
         let are_members = self.terms.must_be_member(host) && self.terms.must_be_member(peer);
-        if are_members && silent + ROUNDING < self.terms.dead {
+        // Of two starts that send, the one that a member supports is the original.
+        let may_be_copy = self.hearing.has_heard_earlier_start(by, of, at)
+            && self.book.has_promise_to_other_start(peer, boot.bits());
+        if are_members && !may_be_copy && silent + ROUNDING < self.terms.dead {
             let what = format!("{host} gives {peer} up, of whom it has heard {} us ago", at - last);
             self.blame(Rule::NotLost, at, (Some(host), None), what);
         }
