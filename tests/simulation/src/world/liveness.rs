@@ -4,6 +4,7 @@ use lifesign_core::engine::{ChangeObstacle, Obstacle};
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::node::NodeId;
 use lifesign_core::reset::{Outcome, Refusal};
+use lifesign_host::agreement;
 use lifesign_node::alert::Alert;
 use lifesign_node::outlook;
 use lifesign_node::reset_line::Status;
@@ -99,7 +100,16 @@ impl World {
         let lacks_primary = written.check == Some(Check::Replica)
             && engine.obstacle(id) == Some(Obstacle::Unable)
             && !self.servers().any(Host::is_primary);
+        // It has stopped the group's services of every node for a change that another holds up.
+        let reload = self.hosts.get(number).and_then(|host| host.process()?.reload.as_ref());
+        let has_consented = written.services.iter().any(|service| service.is_everywhere)
+            && reload.is_some_and(|reload| {
+                reload.agreement.obstacle == Some(agreement::Obstacle::Others)
+            })
+            && matches!(engine.change_obstacle(), Some(ChangeObstacle::Unread(_)))
+            && engine.obstacle(id) == Some(Obstacle::Unable);
         is_outranked
+            || has_consented
             || is_given_up
             || lacks_primary
             || is_untaught
