@@ -25,6 +25,7 @@ mod change_lock;
 mod colocation;
 mod consent;
 mod deciding_vote;
+mod earlier_tokens;
 mod event;
 mod feasibility;
 mod fence_turns;
@@ -214,6 +215,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let admits =
             |body: &Body<ECHOES, GROUPS>, _: NodeId, want: &Want| admissible(body, want, digest);
         let (tail, served) = (&mut Tail::default(), self.served_version());
+        let epoch = self.member.change.version().epoch;
         let heard = self.member.handle_extended((link, class), bytes, admits, tail, self.now)?;
         self.end_fork(heard.from, served);
         self.take_up();
@@ -224,6 +226,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             self.plan_answer();
         }
         self.record_heard(heard, tail);
+        if self.member.change.version().epoch > epoch && !self.has_rules_of_0_3 {
+            self.member.learn_earlier_token(heard.from);
+            self.pass_earlier_tokens();
+        }
         Ok(heard)
     }
 

@@ -10,7 +10,7 @@ mod steady;
 mod timing;
 
 use crate::auth::Keyring;
-use crate::change::{Change, Record};
+use crate::change::{Change, LOCK, Record};
 use crate::floor::{GroupName, Mark, Revision};
 use crate::frame::{self, Body, Flags, LinkClass, MAX_ECHOES, Tail, Want};
 use crate::group::{GroupId, MAX_GROUPS, Token};
@@ -147,8 +147,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let favoured = self.partition.favoured();
         let admits = |_: &Body<ECHOES, GROUPS>, node, _: &Want| favoured.contains(node);
         let (way, mut tail) = ((link, self.class), Tail::default());
+        let epoch = self.member.change.version().epoch;
         let result = self.member.handle_extended(way, bytes, admits, &mut tail, self.now);
         if let Some(heard) = result.ok().filter(|heard| heard.accepted != Accepted::Copy) {
+            if self.member.change.version().epoch > epoch {
+                self.member.learn_earlier_token(heard.from);
+            }
             if favoured.contains(heard.from) && heard.accepted != Accepted::Farewell {
                 self.partition.make_final();
             }
@@ -217,6 +221,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         let (link, class, number) = (FIRST_LINK, self.class, self.sequence);
         let written = self.member.settings_message(self.written).and_then(|settings| {
+            let settings = settings.with_earlier_token(self.member.voter.largest_token(LOCK));
             let mut body = body.clone();
             body.digest = self.member.change.version().digest;
             let (header, keys) = (self.member.header(link, class, number), self.member.keyring());
@@ -326,7 +331,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let wants = self.member.peers.sessions().flat_map(|(_, session)| &session.body.wants);
         let locks = self.member.peers.all_settings().filter_map(|(_, told)| told.lock);
         let tokens = wants.map(|want| want.token).chain(locks.map(|(token, _)| token));
-        let seen = tokens.max().unwrap_or_default();
+        let seen = tokens.fold(self.member.voter.largest_token(LOCK), Token::max);
         self.member.voter.poll_reserve(seen)
     }
 

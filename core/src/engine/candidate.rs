@@ -129,7 +129,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.claim(group, false, reason);
     }
 
-    fn claim(&mut self, group: GroupId, asked: bool, reason: Reason) {
+    pub(super) fn claim(&mut self, group: GroupId, asked: bool, reason: Reason) {
         let Some(token) =
             self.next_token(group).filter(|token| self.member.voter.may_use(group, *token))
         else {

@@ -95,7 +95,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 .progress
                 .with_if(Progress::INFORMED, self.is_informed())
                 .with_if(Progress::OUTSIDE, self.is_outside()),
-            ..told
+            ..told.with_earlier_token(self.last_earlier_token())
         })
     }
 

@@ -71,8 +71,21 @@ pub struct SettingsMessage {
     pub lock: Option<(Token, u32)>,
     /// To whom the sender has promised the change lock, and the token of that promise, or else the
     /// largest one of any promise before. Told while somebody wants the lock, or has begun a change
-    /// under an older token.
+    /// under an older token, and always after the first change.
     pub locked: Option<(Option<NodeId>, Token)>,
+}
+
+impl SettingsMessage {
+    /// Returns the message with a token of the change lock of at least `last`, which no holder of
+    /// an earlier epoch has exceeded. A promise under a smaller one is of use to nobody.
+    pub(crate) fn with_earlier_token(self, last: Token) -> Self {
+        let told = self.locked.map(|(_, token)| token).unwrap_or_default();
+        if self.epoch > 0 && told < last {
+            Self { locked: Some((None, last)), ..self }
+        } else {
+            self
+        }
+    }
 }
 
 /// The length of the longest message, in bytes. A varint holds 7 bits a byte.

@@ -125,6 +125,13 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
     }
 
+    /// Learns from `node`, which has told of a later epoch, which tokens were used before that.
+    pub(crate) fn learn_earlier_token(&mut self, node: NodeId) {
+        if let Some((_, token)) = self.peers.settings(node).and_then(|(_, told)| told.locked) {
+            self.voter.learn_token(LOCK, token);
+        }
+    }
+
     /// Returns the claim of `node` to the change lock, if it has one.
     pub(super) fn lock_claim(&self, node: NodeId) -> Option<Want> {
         let (token, promise_ms) = self.peers.settings(node)?.1.lock?;

@@ -8,6 +8,7 @@ mod keys;
 mod limit;
 mod mistakes;
 mod pair;
+mod tokens;
 mod witness;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -184,6 +184,33 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "change-forgets-tokens",
+        "The server that ends a change passes the last tokens on.",
+        &[Change {
+            file: "core/src/engine/earlier_tokens.rs",
+            find: "self.member.voter.learn_token(LOCK, last);",
+            replace: "self.member.voter.learn_token(LOCK, Token(0));",
+        }],
+    ),
+    caught(
+        "epoch-without-tokens",
+        "Whoever hears of a later epoch learns which tokens were used before it.",
+        &[Change {
+            file: "core/src/member/settings.rs",
+            find: "self.voter.learn_token(LOCK, token);",
+            replace: "self.voter.learn_token(LOCK, token.min(crate::group::Token(0)));",
+        }],
+    ),
+    caught(
+        "claim-outlasts-its-epoch",
+        "A claim gets a new token when a later epoch begins.",
+        &[Change {
+            file: "core/src/engine/earlier_tokens.rs",
+            find: "self.claim_anew(group);",
+            replace: "if false { self.claim_anew(group); }",
+        }],
+    ),
+    caught(
         "recovery-forgets-tokens",
         "After a recovery, tokens go on from the time of day.",
         &[Change {
