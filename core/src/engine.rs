@@ -217,6 +217,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let (tail, served) = (&mut Tail::default(), self.served_version());
         let epoch = self.member.change.version().epoch;
         let heard = self.member.handle_extended((link, class), bytes, admits, tail, self.now)?;
+        // The next lines may forget the sender, if the change has removed it.
+        if self.member.change.version().epoch > epoch && !self.has_rules_of_0_3 {
+            self.member.learn_earlier_token(heard.from);
+        }
         self.end_fork(heard.from, served);
         self.take_up();
         if heard.promised || heard.accepted == Accepted::Opened {
@@ -226,8 +230,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             self.plan_answer();
         }
         self.record_heard(heard, tail);
-        if self.member.change.version().epoch > epoch && !self.has_rules_of_0_3 {
-            self.member.learn_earlier_token(heard.from);
+        if self.member.change.version().epoch > epoch {
             self.pass_earlier_tokens();
         }
         Ok(heard)
@@ -335,6 +338,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     #[cfg(feature = "__internal")]
     pub fn raise_tokens(&mut self, least: Token, now: Instant) {
         self.check_authority(now);
+        self.member.voter.learn_token(crate::change::LOCK, least);
         for group in GroupId::all().take(self.groups.len()) {
             self.member.voter.learn_token(group, least);
             self.with(group, |state| state.largest = state.largest.max(least));

@@ -282,6 +282,15 @@ impl<const GROUPS: usize> Voter<GROUPS> {
         token <= self.saved || self.unsaved.contains(group)
     }
 
+    /// Returns whether a restart would keep the largest token of the change lock.
+    pub(crate) const fn is_lock_saved(&self) -> bool {
+        let slot = match self.groups.split_at_checked(LOCK.index()) {
+            Some((_, [slot, ..])) => slot,
+            _ => &self.lock,
+        };
+        slot.largest.0 <= self.saved.0
+    }
+
     /// Returns the largest token that is saved as used.
     #[must_use]
     pub const fn saved(&self) -> Token {

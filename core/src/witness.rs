@@ -380,7 +380,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// [`handle_saved_record`](Self::handle_saved_record) once that is done.
     #[must_use]
     pub const fn poll_record(&mut self) -> Option<Record> {
-        self.member.change.poll_record()
+        if self.member.voter.is_lock_saved() { self.member.change.poll_record() } else { None }
     }
 
     /// Handles that `record` is saved.

@@ -76,7 +76,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Returns the token for the next claim of `group`, or `None` after the last.
     pub(super) fn next_token(&self, group: GroupId) -> Option<Token> {
-        self.group(group)?.largest.max(self.member.voter.largest_token(group)).next()
+        let known = self.group(group)?.largest.max(self.member.voter.largest_token(group));
+        known.max(self.last_earlier_token()).next()
     }
 
     /// As a voter, promises a free `group` to the best of the nodes that want it, this one

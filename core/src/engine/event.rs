@@ -2,7 +2,7 @@
 
 use super::{Engine, Obstacle, pair};
 use crate::admin::Stamp;
-use crate::change::{Record, Version};
+use crate::change::{LOCK, Record, Version};
 use serde::{Deserialize, Serialize};
 
 use crate::floor::Revision;
@@ -110,7 +110,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 return Some(Event::Peer { node, condition });
             }
         }
-        if let Some(record) = self.member.change.poll_record() {
+        let may_save = self.member.voter.is_lock_saved() || self.has_rules_of_0_3;
+        if may_save && let Some(record) = self.member.change.poll_record() {
             self.member.founding.has_record = self.member.founding.is_on;
             return Some(Event::Save(record));
         }
@@ -133,7 +134,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     fn poll_reserve(&mut self) -> Option<Event> {
         let groups = self.groups.iter().map(|state| state.largest);
-        let largest = groups.chain([self.settings.lock.largest()]).max()?;
+        let learned = (!self.has_rules_of_0_3).then(|| self.member.voter.largest_token(LOCK));
+        let largest = groups.chain([self.settings.lock.largest()]).chain(learned).max()?;
         let ahead = if self.is_fenced_pair() { pair::TOKENS_AHEAD } else { promise::AHEAD };
         self.member.voter.poll_reserve_of(ahead, largest).map(Event::Reserve)
     }

@@ -323,7 +323,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let members = self.config.quorum.members();
         self.set_members(members);
         for group in GroupId::all().take(self.config.groups.len()).skip(self.groups.len()) {
-            let largest = self.member.voter.largest_token(group).max(self.last_earlier_token());
+            let largest = self.member.voter.largest_token(group);
             let _room = self.groups.push(Group::new(members, largest, self.now));
         }
         let terms = core::mem::take(&mut self.terms.read);

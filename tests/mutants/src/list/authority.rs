@@ -235,8 +235,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "Every claim mints a larger token.",
         &[Change {
             file: "core/src/engine/candidate.rs",
-            find: "max(self.member.voter.largest_token(group)).next()",
-            replace: "max(self.member.voter.largest_token(group)).max(Token(1)).into()",
+            find: "max(self.last_earlier_token()).next()",
+            replace: "max(self.last_earlier_token()).max(Token(1)).into()",
         }],
     ),
     caught(

@@ -202,12 +202,30 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "tokens-of-a-removed-node-ignored",
+        "A node that a change has removed still tells which tokens were used before it.",
+        &[Change {
+            file: "core/src/engine.rs",
+            find: "self.member.learn_earlier_token(heard.from);",
+            replace: "self.take_up(); self.member.learn_earlier_token(heard.from);",
+        }],
+    ),
+    caught(
         "claim-outlasts-its-epoch",
         "A claim gets a new token when a later epoch begins.",
         &[Change {
             file: "core/src/engine/earlier_tokens.rs",
             find: "self.claim_anew(group);",
             replace: "if false { self.claim_anew(group); }",
+        }],
+    ),
+    caught(
+        "epoch-saved-before-tokens",
+        "A member saves a later epoch only after the tokens that were used before it.",
+        &[Change {
+            file: "core/src/engine/event.rs",
+            find: "self.member.voter.is_lock_saved() || self.has_rules_of_0_3;",
+            replace: "true;",
         }],
     ),
     caught(

@@ -2,10 +2,10 @@
 
 use super::*;
 
-/// Gives a command for each group on the first node, and lets it take effect.
-fn order_for_all_groups(world: &mut Cluster, command: fn(GroupId) -> AdminCommand) {
-    for group in GroupId::all().take(world.groups(0)) {
-        world.order(0, |node, _, now| node.order_cluster(&command(group), now));
+/// Gives a command for each group on `server`, and lets it take effect.
+fn order_for_all_groups(world: &mut Cluster, server: usize, command: fn(GroupId) -> AdminCommand) {
+    for group in GroupId::all().take(world.groups(server)) {
+        world.order(server, |node, _, now| node.order_cluster(&command(group), now));
         live(world, 40, "a command takes effect");
     }
 }
@@ -16,9 +16,9 @@ fn with_a_node_left_behind() -> Cluster {
     let mut world = running(THREE, Guard::Address);
     world.part(1 << 2);
     for _ in 0..20 {
-        order_for_all_groups(&mut world, AdminCommand::Enable);
+        order_for_all_groups(&mut world, 0, AdminCommand::Enable);
         assert_eq!(world.answering(0), [0], "{}", world.told());
-        order_for_all_groups(&mut world, AdminCommand::Disable);
+        order_for_all_groups(&mut world, 0, AdminCommand::Disable);
     }
     reload_all(&mut world, FIRST_LEFT);
     world
@@ -49,5 +49,21 @@ fn a_claim_that_the_new_witness_supports_already_gets_a_larger_token() {
     assert_eq!(world.latest.epoch, 1, "{}", world.told());
     (0..2).for_each(|server| world.restart(server, FOR_EVER));
     live(&mut world, 400, "the third node takes the groups");
+    assert_eq!(world.answering(0), [2], "{}", world.told());
+}
+
+#[test]
+fn a_node_that_learns_of_a_change_from_a_removed_node_claims_under_larger_tokens() {
+    let mut world = with_a_node_left_behind();
+    live(&mut world, 300, "the change ends");
+    assert_eq!(world.latest.epoch, 1, "{}", world.told());
+    world.restart(1, FOR_EVER);
+    world.part(1 << WITNESS);
+    live(&mut world, 100, "the third node hears the first");
+    assert_eq!(world.node(2).unwrap().engine().settings_in_force().0.epoch, 1);
+    world.restart(0, FOR_EVER);
+    world.part(0);
+    live(&mut world, 400, "the third node hears the witness");
+    order_for_all_groups(&mut world, 2, AdminCommand::Enable);
     assert_eq!(world.answering(0), [2], "{}", world.told());
 }
