@@ -435,8 +435,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns the digest that claims must have, as long as the settings were never changed by
     /// agreement.
     fn unchanged_digest(&self) -> Option<[u8; 4]> {
-        let is_unchanged = self.member.change.is_unchanged();
-        is_unchanged.then_some(self.config.digest.to_le_bytes())
+        let change = &self.member.change;
+        // A server that was taught runs with its own file until it has the settings in force.
+        let (own, in_force) = (self.config.digest.to_le_bytes(), change.version().digest);
+        change.is_unchanged().then_some(if self.has_rules_of_0_3 { own } else { in_force })
     }
 
     fn settings(&self, group: GroupId) -> Option<&GroupConfig> {

@@ -62,6 +62,12 @@ fn no_address_is_answered_twice_while_settings_change() {
     play_until(600, number("LIFESIGN_SEED").unwrap_or(0));
 }
 
+/// A single node is being joined by two. One of them has heard it, but has not got its settings.
+#[test]
+fn a_node_that_was_taught_supports_no_newcomer_with_its_own_file() {
+    assert_eq!(play(3771, &mut Tally::default()), Ok(()));
+}
+
 /// In four parts, because the whole would take most of the time that the runner allows a test.
 mod ten_thousand_changes_of_an_operator_who_makes_mistakes {
     #[test]

@@ -184,6 +184,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "taught-node-votes-by-its-file",
+        "Before the first change, a server supports only claims by the settings in force.",
+        &[Change {
+            file: "core/src/engine.rs",
+            find: "if self.has_rules_of_0_3 { own } else { in_force }",
+            replace: "if true { own } else { in_force }",
+        }],
+    ),
+    caught(
         "change-forgets-tokens",
         "The server that ends a change passes the last tokens on.",
         &[Change {
